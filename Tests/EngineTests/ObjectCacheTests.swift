@@ -53,6 +53,32 @@ import Testing
         #expect(!cache.isSweeping)
     }
 
+    /// Else memory would go on hiding what the disk has lost.
+    @Test func `what is in doubt goes in one round, but for what was stored since`() {
+        var cache = ObjectCache(bytesMax: .max)
+        let partitioning = Partitioning(count: 8)
+        for number in 0..<200 {
+            let slot = cache.insert(key(number), object(number), writtenBatch: 0)
+            cache.look(slot) { $0.batch = number % 2 == 0 ? 3 : 5 }
+        }
+        func isDoubtful(_ number: Int, _ partitions: [Int]) -> Bool {
+            partitions.contains(partitioning.partition(of: key(number).position).index)
+        }
+        var doubtful = DoubtfulMemory()
+        doubtful.add(PartitionID(rawValue: 2), upTo: 4, cache)
+        doubtful.sweep(150, partitioning, &cache)
+        doubtful.add(PartitionID(rawValue: 5), upTo: 4, cache)
+        // To the end, and from there to where the second one came.
+        doubtful.sweep(150, partitioning, &cache)
+        #expect(!doubtful.isEmpty)
+        doubtful.sweep(150, partitioning, &cache)
+        #expect(doubtful.isEmpty)
+        for number in 0..<200 {
+            let mustGo = number % 2 == 0 && isDoubtful(number, [2, 5])
+            #expect((cache.find(key(number)) == nil) == mustGo)
+        }
+    }
+
     @Test func `keys that share all bits of the table's index are told apart`() {
         var cache = ObjectCache(bytesMax: .max)
         let keys = (0..<50).map { number in

@@ -68,7 +68,7 @@ struct ObjectCache {
     private static let pageMask = 1 << pageBits - 1
 
     private var pages: [[Slot]] = []
-    private var slotCount = 0
+    private(set) var slotCount = 0
     /// Open addressing over the position's low bits. An entry is a tag (upper half: more bits of
     /// the position) and a slot's index, so that a probe which does not match touches no slot.
     private var table: [UInt64]
@@ -183,13 +183,14 @@ struct ObjectCache {
         self = ObjectCache(bytesMax: bytesMax)
     }
 
-    /// Removes all that is written, and used by nobody, of keys at such positions. Goes through
-    /// everything: for damage only.
-    mutating func removeWritten(upTo batch: UInt64, where isConcerned: (Position) -> Bool) {
-        for index in 0..<slotCount {
+    /// Removes what is used by nobody, and for whose position and last batch `isConcerned` holds.
+    mutating func removeWritten(
+        in slots: Range<Int>, where isConcerned: (Position, UInt64) -> Bool
+    ) {
+        for index in slots {
             let isDue = look(index) { slot in
-                slot.isOccupied && slot.pins == 0 && !slot.isStandIn && slot.batch <= batch
-                    && isConcerned(slot.key.position)
+                slot.isOccupied && slot.pins == 0 && !slot.isStandIn
+                    && isConcerned(slot.key.position, slot.batch)
             }
             if isDue { remove(index) }
         }

@@ -46,10 +46,12 @@ extension ObjectStore {
         leave(others, &scope)
     }
 
-    /// Lets go, little by little, of objects whose keys are others'. Called every tick.
+    /// Lets go, little by little, of objects whose keys are others', and of those that
+    /// hide what the disk has lost. Called every tick.
     mutating func sweepMemory(_ scope: Scope) {
-        guard cache.isSweeping else { return }
         let partitioning = scope.routing.partitioning
+        sweepDoubtful(Self.sweptPerTick, partitioning)
+        guard cache.isSweeping else { return }
         let areHeld = partitioning.all.map {
             scope.routing.holders(of: $0).contains(scope.routing.node)
         }

@@ -15,6 +15,7 @@ internal import Records
 /// Confined to its shard.
 struct ObjectStore: Sendable {
     private(set) var cache: ObjectCache
+    private var doubtful = DoubtfulMemory()
     private(set) var vnodes = Vnodes()
     /// An owner of its own: what is stored changes it.
     var trees: Trees
@@ -554,12 +555,14 @@ struct ObjectStore: Sendable {
         cache.sweep(steps, where: isGone)
     }
 
+    /// The same of those that may hide what the disk has lost.
+    mutating func sweepDoubtful(_ steps: Int, _ partitioning: Partitioning) {
+        if !doubtful.isEmpty { doubtful.sweep(steps, partitioning, &cache) }
+    }
+
     /// The disk has lost some of the partition's records: what memory has of them would hide that.
     mutating func readAnew(_ partition: PartitionID, _ scope: Scope) {
-        let partitioning = scope.routing.partitioning
-        cache.removeWritten(upTo: scope.batches.written) {
-            partitioning.partition(of: $0) == partition
-        }
+        doubtful.add(partition, upTo: scope.batches.written, cache)
     }
 
     mutating func noteWritten(_ batch: UInt64) {
