@@ -1,4 +1,5 @@
 internal import CRocksDB
+internal import CRocksDBEvents
 internal import Records
 
 /// The options of a database and of its families, with their reasons.
@@ -146,6 +147,7 @@ internal import Records
         _ options: StorageOptions, _ family: Family, table: OpaquePointer
     ) -> OpaquePointer {
         let all: OpaquePointer = unsafe rocksdb_options_create()
+        unsafe martlet_options_set_order(UnsafeMutableRawPointer(all))
         let memtable = memtableBytes(options, family)
         unsafe rocksdb_options_set_write_buffer_size(all, memtable)
         unsafe rocksdb_options_set_max_write_buffer_number(all, Int32(memtablesMax))
@@ -202,7 +204,7 @@ internal import Records
         unsafe rocksdb_block_based_options_set_filter_policy(
             table, rocksdb_filterpolicy_create_bloom_full(10))
         unsafe rocksdb_block_based_options_set_whole_key_filtering(table, 1)
-        // XXH3 (4), the cheapest of the checksums.
+        // XXH3 (4), the cheapest of the checksums. `BlockPlace` relies on it, and on the format.
         unsafe rocksdb_block_based_options_set_checksum(table, 4)
         unsafe rocksdb_block_based_options_set_block_size(table, 4 << 10)
         unsafe rocksdb_block_based_options_set_format_version(table, 5)
