@@ -108,7 +108,7 @@ let package = Package(
             ]),
         // Edges.
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials"]),
-        library("Storage", ["CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
+        library("Storage", ["CRocksDB", "CRocksDBEvents", "CXXHash", "Essentials", "Records"]),
         library("Logging", ["Essentials", "Platform"]),
         library("Settings", ["Commands", "Essentials", "Logging", "Placement", "Platform"]),
         library(

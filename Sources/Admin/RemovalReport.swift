@@ -3,7 +3,7 @@ public import Essentials
 /// What it means to go on without some members: what the admin port answers to `/v1/forget` and
 /// `/v1/recover`, before that is done and when it is.
 public struct RemovalReport: Sendable {
-    public struct Node: Sendable {
+    public struct RemovedMember: Sendable {
         public var number: Int
         public var id: String
         public var peerAddress: String
@@ -19,7 +19,7 @@ public struct RemovalReport: Sendable {
     }
 
     /// In the order of their numbers.
-    public var nodes: [Node]
+    public var nodes: [RemovedMember]
     /// Of the topology that is in force.
     public var epoch: UInt64
     public var isMade: Bool
@@ -29,7 +29,8 @@ public struct RemovalReport: Sendable {
     public var consequences: [String]
 
     public init(
-        nodes: [Node], epoch: UInt64, isMade: Bool, obstacle: String?, consequences: [String]
+        nodes: [RemovedMember], epoch: UInt64, isMade: Bool, obstacle: String?,
+        consequences: [String]
     ) {
         self.nodes = nodes
         self.epoch = epoch

@@ -3,7 +3,7 @@ public import Essentials
 /// `GET /v1/ring`: which nodes replicate each partition, and how even that is.
 public struct RingReport: Sendable {
     /// One member's part, and what its weight asks for.
-    public struct Node: Sendable {
+    public struct Holder: Sendable {
         public var number: Int
         public var clientAddress: String
         public var zone: String
@@ -33,12 +33,12 @@ public struct RingReport: Sendable {
     public var n: Int
     /// Partitions whose replicas are spread less over zones than the members permit.
     public var zoneViolations: Int
-    public var nodes: [Node]
+    public var nodes: [Holder]
     /// At a partition's index, its replicas' numbers in order of preference.
     public var table: [[Int]]
 
     public init(
-        epoch: UInt64, n: Int, zoneViolations: Int, nodes: [Node], table: [[Int]]
+        epoch: UInt64, n: Int, zoneViolations: Int, nodes: [Holder], table: [[Int]]
     ) {
         self.epoch = epoch
         self.n = n

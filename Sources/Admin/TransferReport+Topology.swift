@@ -7,11 +7,11 @@ extension TransferReport {
     /// - Parameter reachable: the other members that it can reach.
     public init(_ topology: Topology, at node: NodeNumber, reachable: [NodeNumber]) {
         var nodes = topology.members.map { member in
-            Node(
+            Party(
                 number: Int(member.number.rawValue), clientAddress: member.clientAddress,
                 isLeaving: member.isLeaving)
         }
-        func count(_ members: [NodeNumber], as figure: WritableKeyPath<Node, Int>) {
+        func count(_ members: [NodeNumber], as figure: WritableKeyPath<Party, Int>) {
             for member in members {
                 guard let index = topology.index(of: member) else { continue }
                 nodes[index][keyPath: figure] += 1

@@ -5,7 +5,7 @@ public import Membership
 /// that was asked knows it. Also what those are answered who have members leave, or weigh them.
 public struct TransferReport: Sendable {
     /// A member's part.
-    public struct Node: Sendable {
+    public struct Party: Sendable {
         public var number: Int
         public var clientAddress: String
         /// It gives up all that it holds, and is a member until then.
@@ -36,7 +36,7 @@ public struct TransferReport: Sendable {
     /// Whether somebody is to get or to give up partitions.
     public var isMoving: Bool
     /// By number.
-    public var nodes: [Node]
+    public var nodes: [Party]
     /// By number. Others wait for their turn.
     public var underWay: [Partition]
 
@@ -61,7 +61,7 @@ public struct TransferReport: Sendable {
     }
 }
 
-extension TransferReport.Node {
+extension TransferReport.Party {
     fileprivate var json: JSON {
         [
             "number": .integer(number),

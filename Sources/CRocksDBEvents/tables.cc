@@ -62,6 +62,10 @@ char *martlet_table_open(const char *path, martlet_table_t **table) {
 
 void martlet_table_close(martlet_table_t *table) { delete table; }
 
+uint64_t martlet_table_data_size(const martlet_table_t *table) {
+  return table->reader.GetTableProperties()->data_size;
+}
+
 char *martlet_table_read(const martlet_table_t *table, const char *start, size_t start_size,
                          void *context,
                          int (*visit)(void *context, const char *key, size_t key_size,

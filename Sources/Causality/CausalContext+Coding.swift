@@ -31,7 +31,7 @@ extension CausalContext {
     public init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         let entryCount = try reader.readCount(max: Self.actorsDecodedMax)
-        var decoded = InlineFirst<Entry>()
+        var decoded = InlineFirst<Prefix>()
         for _ in 0..<entryCount {
             let actor = Actor(rawValue: try reader.readLittleEndian())
             let counter = try reader.readVarint()
@@ -40,7 +40,7 @@ extension CausalContext {
             else {
                 throw .invalid("causal context entry")
             }
-            decoded.append(Entry(actor: actor, counter: counter))
+            decoded.append(Prefix(actor: actor, counter: counter))
         }
         self.init(entries: decoded)
         let exceptionCount = try reader.readCount(max: Self.actorsDecodedMax)

@@ -9,7 +9,7 @@ public import Essentials
 /// Invariant: `entries` is sorted by actor, one entry an actor, every counter at least 1.
 /// Invariant: `exceptions` is sorted, and each lies at least two past its actor's counter.
 public struct CausalContext: Hashable, Sendable {
-    public struct Entry: Hashable, Sendable {
+    public struct Prefix: Hashable, Sendable {
         public var actor: Actor
         public var counter: UInt64
 
@@ -21,7 +21,7 @@ public struct CausalContext: Hashable, Sendable {
 
     public enum Ordering: Sendable, Equatable { case equal, before, after, concurrent }
 
-    public private(set) var entries: InlineFirst<Entry>
+    public private(set) var entries: InlineFirst<Prefix>
     public private(set) var exceptions: [Dot]
 
     public init() {
@@ -30,7 +30,7 @@ public struct CausalContext: Hashable, Sendable {
     }
 
     /// - Precondition: `entries` is sorted by actor, without repetition or zero counters.
-    init(entries: InlineFirst<Entry>) {
+    init(entries: InlineFirst<Prefix>) {
         invariant(Self.areInOrder(entries), "entries of a context out of order")
         self.entries = entries
         exceptions = []
@@ -46,7 +46,7 @@ public struct CausalContext: Hashable, Sendable {
         exceptions.append(dot)
     }
 
-    private static func areInOrder(_ entries: InlineFirst<Entry>) -> Bool {
+    private static func areInOrder(_ entries: InlineFirst<Prefix>) -> Bool {
         var last: Actor?
         for entry in entries {
             guard entry.counter > 0, last.map({ $0 < entry.actor }) ?? true else { return false }
@@ -171,9 +171,14 @@ public struct CausalContext: Hashable, Sendable {
                 < (right.rank, right.actor.epochMs, right.actor)
         }.map(\.actor)
         let dropped = order.prefix(entries.count - actorsMax).filter { !kept.contains($0) }
-        entries.removeAll { dropped.contains($0.actor) }
-        exceptions.removeAll { dropped.contains($0.actor) }
+        remove(dropped)
         return dropped.count
+    }
+
+    /// Says no longer that any event of these actors was seen.
+    public mutating func remove(_ actors: [Actor]) {
+        entries.removeAll { actors.contains($0.actor) }
+        exceptions.removeAll { actors.contains($0.actor) }
     }
 
     /// Says no longer that `dot` was seen, nor any later one of its actor but those in `kept`.
@@ -227,9 +232,9 @@ public struct CausalContext: Hashable, Sendable {
         var index = 0
         while index < entries.count, entries[index].actor < actor { index += 1 }
         if index < entries.count, entries[index].actor == actor {
-            entries[index] = Entry(actor: actor, counter: counter)
+            entries[index] = Prefix(actor: actor, counter: counter)
         } else {
-            entries.insert(Entry(actor: actor, counter: counter), at: index)
+            entries.insert(Prefix(actor: actor, counter: counter), at: index)
         }
     }
 
@@ -249,7 +254,7 @@ public struct CausalContext: Hashable, Sendable {
     }
 
     /// Whether dots past our prefix of `entry.actor` up to its counter are all exceptions here.
-    private func includesBeyondPrefix(_ entry: Entry) -> Bool {
+    private func includesBeyondPrefix(_ entry: Prefix) -> Bool {
         let reached = counter(of: entry.actor)
         let beyond = exceptions.lazy.filter {
             $0.actor == entry.actor && $0.counter <= entry.counter

@@ -24,7 +24,7 @@ struct Doubt: Sendable {
     var departed: [NodeNumber] = []
     var anchor: LogPosition?
 
-    mutating func take(_ testimony: Testimony, term: UInt64, from node: NodeNumber) {
+    mutating func note(_ testimony: Testimony, term: UInt64, from node: NodeNumber) {
         if let index = answers.firstIndex(where: { $0.node == node }) {
             answers[index].witnesses = testimony.witnesses
         } else {

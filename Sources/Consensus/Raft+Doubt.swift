@@ -86,13 +86,13 @@ extension Raft {
         settleDoubt(nowNs)
     }
 
-    mutating func take(
+    mutating func noteTestimony(
         _ testimony: Testimony, inquiry: UInt64, term told: UInt64, from sender: NodeNumber,
         _ nowNs: UInt64
     ) {
         guard doubt?.inquiry == inquiry else { return }
         if told > term { become(.follower, term: told, leader: nil, nowNs) }
-        doubt?.take(testimony, term: told, from: sender)
+        doubt?.note(testimony, term: told, from: sender)
         settleDoubt(nowNs)
     }
 

@@ -40,7 +40,7 @@ extension Raft {
         send(to: index, nowNs)
     }
 
-    mutating func take(
+    mutating func receivePart(
         _ part: [UInt8], at offset: Int, of size: Int, _ position: LogPosition,
         from sender: NodeNumber, _ nowNs: UInt64
     ) {

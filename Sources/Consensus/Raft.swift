@@ -213,7 +213,8 @@ public struct Raft: Sendable {
         case .positionRequest(let inquiry):
             return answer(inquiry: inquiry, of: sender)
         case .position(let testimony, let inquiry):
-            return take(testimony, inquiry: inquiry, term: message.term, from: sender, nowNs)
+            return noteTestimony(
+                testimony, inquiry: inquiry, term: message.term, from: sender, nowNs)
         case .vote, .append, .appended, .mismatched, .chunk,
             .chunkTaken, .takeOver:
             break
@@ -224,12 +225,13 @@ public struct Raft: Sendable {
             if message.isLeaders { send(sender, .mismatched(previousIndex: 0, hint: 0)) }
             return
         }
-        take(message, from: sender, nowNs)
+        dispatch(message, from: sender, nowNs)
         settleDoubt(nowNs)
     }
 
     /// Takes a message of this term.
-    private mutating func take(_ message: RaftMessage, from sender: NodeNumber, _ nowNs: UInt64) {
+    private mutating func dispatch(_ message: RaftMessage, from sender: NodeNumber, _ nowNs: UInt64)
+    {
         switch message.kind {
         case .voteRequest, .positionRequest, .position: break
         case .vote(let isGranted, let election):
@@ -239,7 +241,7 @@ public struct Raft: Sendable {
             append(entries, after: previous, leaderCommit: leaderCommit, from: sender, nowNs)
         case .chunk(let position, let size, let offset, let part):
             guard follow(sender, nowNs) else { return }
-            take(part, at: offset, of: size, position, from: sender, nowNs)
+            receivePart(part, at: offset, of: size, position, from: sender, nowNs)
         case .appended(let matchIndex): noteAppended(matchIndex, by: sender, nowNs)
         case .mismatched(let previousIndex, let hint):
             noteMismatch(previousIndex, hint: hint, by: sender, nowNs)

@@ -15,11 +15,7 @@ extension [UInt8] {
     /// Appends `value` as 2, 4 or 8 bytes, most significant first, so that order is kept.
     @inlinable
     public mutating func appendBigEndian<T: FixedWidthInteger & UnsignedInteger>(_ value: T) {
-        var shift = T.bitWidth
-        while shift > 0 {
-            shift -= 8
-            append(UInt8(truncatingIfNeeded: value >> shift))
-        }
+        appendLittleEndian(value.byteSwapped)
     }
 
     /// Appends `value` as 2, 4 or 8 bytes, least significant first.

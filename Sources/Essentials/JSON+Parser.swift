@@ -47,7 +47,7 @@ private struct JSONParser {
         }
     }
 
-    private mutating func take(_ byte: UInt8) -> Bool {
+    private mutating func skip(_ byte: UInt8) -> Bool {
         guard next == byte else { return false }
         offset += 1
         return true
@@ -71,7 +71,7 @@ private struct JSONParser {
         _ word: StaticString, _ value: JSON
     ) throws(JSON.ParsingError) -> JSON {
         for byte in word.description.utf8 {
-            guard take(byte) else { throw failure("not a value") }
+            guard skip(byte) else { throw failure("not a value") }
         }
         return value
     }
@@ -80,17 +80,17 @@ private struct JSONParser {
         offset += 1
         var members: [JSON.Member] = []
         skipSpace()
-        if take(UInt8(ascii: "}")) { return .object(members) }
+        if skip(UInt8(ascii: "}")) { return .object(members) }
         while true {
             skipSpace()
             guard next == UInt8(ascii: "\"") else { throw failure("expected a member's name") }
             let name = try parseString()
             skipSpace()
-            guard take(UInt8(ascii: ":")) else { throw failure("expected ':'") }
+            guard skip(UInt8(ascii: ":")) else { throw failure("expected ':'") }
             members.append(JSON.Member(name, try parseValue(depth: depth + 1)))
             skipSpace()
-            if take(UInt8(ascii: "}")) { return .object(members) }
-            guard take(UInt8(ascii: ",")) else { throw failure("expected ',' or '}'") }
+            if skip(UInt8(ascii: "}")) { return .object(members) }
+            guard skip(UInt8(ascii: ",")) else { throw failure("expected ',' or '}'") }
         }
     }
 
@@ -98,12 +98,12 @@ private struct JSONParser {
         offset += 1
         var elements: [JSON] = []
         skipSpace()
-        if take(UInt8(ascii: "]")) { return .array(elements) }
+        if skip(UInt8(ascii: "]")) { return .array(elements) }
         while true {
             elements.append(try parseValue(depth: depth + 1))
             skipSpace()
-            if take(UInt8(ascii: "]")) { return .array(elements) }
-            guard take(UInt8(ascii: ",")) else { throw failure("expected ',' or ']'") }
+            if skip(UInt8(ascii: "]")) { return .array(elements) }
+            guard skip(UInt8(ascii: ",")) else { throw failure("expected ',' or ']'") }
         }
     }
 
@@ -139,7 +139,7 @@ private struct JSONParser {
         case UInt8(ascii: "u"):
             var code = try parseHexadecimal()
             if 0xD800..<0xDC00 ~= code {
-                guard take(UInt8(ascii: "\\")), take(UInt8(ascii: "u")) else {
+                guard skip(UInt8(ascii: "\\")), skip(UInt8(ascii: "u")) else {
                     throw failure("half a surrogate pair")
                 }
                 let low = try parseHexadecimal()
@@ -168,18 +168,18 @@ private struct JSONParser {
     private mutating func parseNumber() throws(JSON.ParsingError) -> JSON {
         let start = offset
         var isWhole = true
-        _ = take(UInt8(ascii: "-"))
+        _ = skip(UInt8(ascii: "-"))
         let startsWithZero = next == UInt8(ascii: "0")
         guard let count = skipDigits(), !startsWithZero || count == 1 else {
             throw failure("not a value")
         }
-        if take(UInt8(ascii: ".")) {
+        if skip(UInt8(ascii: ".")) {
             isWhole = false
             guard skipDigits() != nil else { throw failure("expected digits") }
         }
-        if take(UInt8(ascii: "e")) || take(UInt8(ascii: "E")) {
+        if skip(UInt8(ascii: "e")) || skip(UInt8(ascii: "E")) {
             isWhole = false
-            if !take(UInt8(ascii: "+")) { _ = take(UInt8(ascii: "-")) }
+            if !skip(UInt8(ascii: "+")) { _ = skip(UInt8(ascii: "-")) }
             guard skipDigits() != nil else { throw failure("expected digits") }
         }
         let text = String(decoding: bytes[start..<offset], as: UTF8.self)

@@ -34,7 +34,7 @@ public struct AddressBook: Sendable {
     /// Notices of one message. Nobody knows of so many members that have moved.
     public static let noticesPerMessageMax = Topology.membersMax
 
-    private struct Entry: Sendable {
+    private struct Listing: Sendable {
         let node: NodeNumber
         /// As the topology has them.
         var written: MemberAddresses
@@ -58,7 +58,7 @@ public struct AddressBook: Sendable {
     private var ownWritten: String?
     private var ownLeft: [String] = []
     /// Ascending by node.
-    private var entries: [Entry] = []
+    private var entries: [Listing] = []
     /// Places to look at besides, whoever may be there: what `join` says.
     public var seeds: [String] = []
     /// For the simulator: looks where the topology says, and nowhere else.
@@ -76,7 +76,7 @@ public struct AddressBook: Sendable {
             guard member.number != own.node, !member.isLost else { return nil }
             let written = member.description.addresses
             guard var entry = before.first(where: { $0.node == member.number }) else {
-                return Entry(node: member.number, written: written)
+                return Listing(node: member.number, written: written)
             }
             if entry.written != written { entry.told = nil }
             if entry.written.peer != written.peer { Self.leave(entry.written.peer, &entry.left) }

@@ -88,6 +88,13 @@ public struct Topology: Hashable, Sendable {
         return number < nextNumber && number.rawValue > 0 ? .removed : .unknown
     }
 
+    /// The numbers of those that were members and are none any more. Nobody gets one of them again.
+    public var departed: Set<NodeNumber> {
+        guard Int(nextNumber.rawValue) - 1 > members.count else { return [] }
+        let given = (1..<nextNumber.rawValue).lazy.map { NodeNumber(rawValue: $0) }
+        return Set(given.filter { index(of: $0) == nil })
+    }
+
     /// The members that take part.
     public var activeMembers: [Member] { members.filter { !$0.isLost } }
 

@@ -127,12 +127,12 @@ extension Topology {
             guard isValid else { return nil }
             next.placement = placement.replacing(rows.map { ($0.partition, $0.replicas) })
         }
-        next.take(step.moves)
+        next.applyMoves(step.moves)
         next.noteFences(since: self)
         return next.defect == nil ? next : nil
     }
 
-    private mutating func take(_ moves: TopologyStep.Moves) {
+    private mutating func applyMoves(_ moves: TopologyStep.Moves) {
         let partitions = Set(moves.ended + moves.changed.map(\.partition))
         transfers.removeAll { partitions.contains($0.partition) }
         transfers = (transfers + moves.changed).sorted { $0.partition < $1.partition }

@@ -68,7 +68,7 @@ public struct Entry: Sendable, Equatable {
     }
 
     /// Takes over the content of the same event, as it is elsewhere.
-    mutating func take(contentOf other: Entry) {
+    mutating func adopt(contentOf other: Entry) {
         content = other.content
         isCausal = other.isCausal
     }

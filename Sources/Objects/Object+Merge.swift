@@ -88,7 +88,7 @@ extension Object {
                 isChanged = true
             }
             guard mine.content.hasExpired, theirs.content.isLive else { continue }
-            entries[index].take(contentOf: theirs)
+            entries[index].adopt(contentOf: theirs)
             isChanged = true
         }
         guard covered != other.covered else { return isChanged }
@@ -137,7 +137,7 @@ extension Object {
         case (.none, _), (_, .none):
             joined.content = .none
             joined.isCausal = false
-        case (.expired, _): joined.take(contentOf: right)
+        case (.expired, _): joined.adopt(contentOf: right)
         case (.share(let share), .share(let present)) where share.isExpired:
             joined.content = .share(present)
         case (.register, .register), (.share, .register), (.register, .share),

@@ -171,6 +171,22 @@ public struct Object: Sendable, Equatable {
         return true
     }
 
+    /// The actors of these nodes that the context speaks of, and of which nothing is alive.
+    public func idleActors(of nodes: Set<NodeNumber>) -> [Actor] {
+        guard !nodes.isEmpty else { return [] }
+        return context.entries.map(\.actor).filter { actor in
+            nodes.contains(actor.node) && !entries.contains { $0.dot.actor == actor }
+        }
+    }
+
+    /// Forgets all about actors. Safe only where they write no more, and nothing that they wrote
+    /// and that was replaced here is left anywhere: it would come back as a sibling.
+    public mutating func retire(_ actors: [Actor]) {
+        context.remove(actors)
+        entries.removeAll { actors.contains($0.dot.actor) }
+        covered.removeAll { actors.contains($0.actor) }
+    }
+
     /// Cuts the context to `actorsMax` actors and returns how many were dropped.
     public mutating func pruneContext(to actorsMax: Int) -> Int {
         guard context.actorCount > actorsMax else { return 0 }

@@ -49,16 +49,25 @@ public struct PartitionRoot: Sendable, Equatable {
     }
 }
 
-/// A tombstone that is to go.
+/// A tombstone that is to go, or what a living key still says of members that are gone.
 public struct PeerTombstone: Sendable, Equatable {
     public var key: PeerKey
-    /// What the sender's tree has for it.
+    /// What the sender's tree has for it, which is odd; one less for a key that lives on. So builds
+    /// that know of tombstones only hold no such thing, and say so.
     public var mark: UInt64
 
     public init(key: PeerKey, mark: UInt64) {
         self.key = key
         self.mark = mark
     }
+
+    public init(living key: PeerKey, mark: UInt64) { self.init(key: key, mark: mark & ~1) }
+
+    /// Whether the key stays, and only its context loses actors.
+    public var livesOn: Bool { mark & 1 == 0 }
+
+    /// What trees have for the key.
+    public var treeMark: UInt64 { mark | 1 }
 }
 
 /// How replicas tell who has missed something of a key.

@@ -4,7 +4,7 @@ public import Essentials
 /// `PlacementTable.solve`.
 public struct PlacementFigures: Equatable, Sendable {
     /// One member's part. A member of weight 0 has and asks nothing.
-    public struct Node: Equatable, Sendable {
+    public struct NodeFigures: Equatable, Sendable {
         public let node: NodeNumber
         public let zone: String
         public let weight: Int
@@ -23,7 +23,7 @@ public struct PlacementFigures: Equatable, Sendable {
 
     public let partitions: Int
     public let replicas: Int
-    public let nodes: [Node]
+    public let nodes: [NodeFigures]
     /// Partitions whose replicas are spread less evenly over the zones than members permit.
     public let zoneViolations: Int
     /// Vnodes in the table that were not in the previous one. Nil without a previous one.
@@ -60,7 +60,7 @@ public struct PlacementFigures: Equatable, Sendable {
         nodes = problem.members.enumerated().map { index, member in
             let others = (0..<problem.memberCount).filter { $0 != index }
             let shared = others.map { meetings.count(index, $0) }
-            return Node(
+            return NodeFigures(
                 node: member.node, zone: member.zone, weight: member.weight,
                 vnodes: draft.counts[index], vnodesAsked: problem.shares.vnodes[index],
                 firstPlaces: firsts[index], firstPlacesAsked: problem.shares.firstPlaces[index],

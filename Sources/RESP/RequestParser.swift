@@ -22,7 +22,7 @@ public struct RequestParser: RequestArguments, Sendable {
     }
 
     /// A word's place, counted from `start`, so that moving the buffer's content does not touch it.
-    private struct Place {
+    private struct ArgumentPlace {
         var offset: UInt32
         var size: UInt32
     }
@@ -46,7 +46,7 @@ public struct RequestParser: RequestArguments, Sendable {
     var position = 0
     /// No end of line stands in `position..<scanned`.
     private var scanned = 0
-    private var places: [Place] = []
+    private var places: [ArgumentPlace] = []
     /// Words of the present command still to come; 0 before its header was read.
     private var wordsMissing = 0
     /// Size of the word that comes next; nil before its length line was read.
@@ -57,7 +57,9 @@ public struct RequestParser: RequestArguments, Sendable {
     public init(limits: RequestLimits = RequestLimits()) { self.limits = limits }
 
     /// Bytes kept for this client.
-    public var bufferedSize: Int { buffer.capacity + places.capacity * MemoryLayout<Place>.stride }
+    public var bufferedSize: Int {
+        buffer.capacity + places.capacity * MemoryLayout<ArgumentPlace>.stride
+    }
 
     /// Bytes that are not part of a command yet that was taken.
     public var unreadSize: Int { buffer.count - position }
@@ -196,7 +198,7 @@ public struct RequestParser: RequestArguments, Sendable {
                 return .needMore
             }
             wordSize = nil
-            places.append(Place(offset: UInt32(position - start), size: UInt32(size)))
+            places.append(ArgumentPlace(offset: UInt32(position - start), size: UInt32(size)))
             // Redis does not look at these two bytes either.
             position += size + 2
             wordsMissing -= 1
@@ -309,7 +311,7 @@ public struct RequestParser: RequestArguments, Sendable {
     /// Takes note of a word of an inline command.
     mutating func addInlineWord(_ range: Range<Int>) {
         places.append(
-            Place(offset: UInt32(range.lowerBound - start), size: UInt32(range.count)))
+            ArgumentPlace(offset: UInt32(range.lowerBound - start), size: UInt32(range.count)))
     }
 
     mutating func dropWords() { places.removeAll(keepingCapacity: true) }

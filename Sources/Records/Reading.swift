@@ -72,3 +72,11 @@ public enum ScanOutcome: Sendable {
     /// Too many reads wait for the disk.
     case overloaded
 }
+
+extension ReadOutcome {
+    /// Bytes of all records.
+    public var size: Int {
+        guard case .values(let values) = self else { return 0 }
+        return values.reduce(0) { $0 + ($1?.count ?? 0) }
+    }
+}

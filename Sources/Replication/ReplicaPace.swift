@@ -50,14 +50,14 @@ public struct ReplicaPace: Sendable {
     public mutating func noteAnswered(afterNs ns: UInt64?, nowNs: UInt64) {
         settle(nowNs: nowNs)
         guard let ns else { return }
-        take(ns, nowNs: nowNs)
+        addSample(ns, nowNs: nowNs)
         tail.note(ns: ns)
     }
 
     /// Nobody waits any longer, after so long: it would have taken at least that.
     public mutating func noteUnanswered(afterNs ns: UInt64, nowNs: UInt64) {
         if outstanding > 0 { outstanding -= 1 }
-        if ns > meanNs { take(ns, nowNs: nowNs) }
+        if ns > meanNs { addSample(ns, nowNs: nowNs) }
     }
 
     /// What was asked will not be answered, for reasons that say nothing about speed.
@@ -88,7 +88,7 @@ public struct ReplicaPace: Sendable {
         silentSinceNs = nowNs
     }
 
-    private mutating func take(_ ns: UInt64, nowNs: UInt64) {
+    private mutating func addSample(_ ns: UInt64, nowNs: UInt64) {
         if heardNs == 0 || nowNs >= heardNs + Self.staleNs {
             meanNs = ns
         } else if ns > meanNs {

@@ -19,7 +19,7 @@ public final class LoginGuard: Sendable {
     /// Past this many addresses the one that has guessed least lately is forgotten.
     private static let placesMax = 4096
 
-    private struct Place {
+    private struct Attempts {
         /// When all its guesses are paid for.
         var paidNs: UInt64 = 0
         /// When the last of its wrong passwords is refused.
@@ -29,7 +29,7 @@ public final class LoginGuard: Sendable {
     }
 
     /// By `SocketAddress.neighbourhood`.
-    private let places = Mutex<[String: Place]>([:])
+    private let places = Mutex<[String: Attempts]>([:])
     /// So that fingerprints tell nothing.
     private let key = Cryptography.secureRandomBytes(count: 32)
 
@@ -51,7 +51,7 @@ public final class LoginGuard: Sendable {
         let code = Cryptography.hmacSHA256(key: key, message: password)
         let fingerprint = code.prefix(8).reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         return places.withLock { places in
-            var place = places[name] ?? Place()
+            var place = places[name] ?? Attempts()
             place.refusedNs = min(
                 max(place.refusedNs, nowNs) + Self.guessNs, nowNs + Self.refusalNsMax)
             if !place.known.contains(fingerprint) {

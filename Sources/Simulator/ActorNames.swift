@@ -20,7 +20,7 @@ struct ActorNames {
             epochs[numberer] = known
         }
         let index = known.firstIndex(of: actor.epochMs) ?? 0
-        return Node.name(Int(actor.node.rawValue)) + String(repeating: "'", count: index)
+        return Machine.name(Int(actor.node.rawValue)) + String(repeating: "'", count: index)
     }
 
     mutating func text(_ dot: Dot, key: [UInt8]) -> String {

@@ -22,7 +22,7 @@ struct Agreement {
         }
     }
 
-    private struct Entry: Equatable {
+    private struct LoggedEntry: Equatable {
         var term: UInt64
         var digest: UInt64
     }
@@ -42,7 +42,7 @@ struct Agreement {
     /// By term. Looked up and never iterated.
     private var leaders: [UInt64: Int] = [:]
     /// What was given to state machines, by index. Looked up and never iterated.
-    private var entries: [UInt64: Entry] = [:]
+    private var entries: [UInt64: LoggedEntry] = [:]
     private var commitments: [Commitment] = []
     /// What was written to any log. Looked up and never iterated.
     private var links: [LogPosition: Link] = [:]
@@ -102,7 +102,7 @@ struct Agreement {
         case .led(let term): noteLeader(node, term, stored)
         case .followed: break
         case .applied(let index, let term, let digest):
-            let entry = Entry(term: term, digest: digest)
+            let entry = LoggedEntry(term: term, digest: digest)
             if let other = entries[index] {
                 cases[Promise.stateMachineSafety.rawValue] += 1
                 if other != entry {

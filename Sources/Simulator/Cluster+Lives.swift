@@ -70,6 +70,7 @@ extension Cluster {
         governance.control(.ticked, at: index)
         governance.tickDetector(index)
         tellOfDisk(index)
+        scans.takeCensus(of: index)
         mix(UInt64(index))
         observer?(.started(node: index))
         for other in nodes.indices.map({ $0 + 1 }) { mail.open(index, other) }
@@ -152,7 +153,7 @@ extension Cluster {
     }
 
     /// - Parameter target: to whom the node has said it, if it was said.
-    func spring(_ trap: Node.Trap, at index: Int, towards target: Int? = nil) {
+    func spring(_ trap: Machine.Trap, at index: Int, towards target: Int? = nil) {
         guard let place = self[index].traps.firstIndex(of: trap) else { return }
         self[index].traps.remove(at: place)
         observer?(.trapped(node: index, trap, target: target))

@@ -7,7 +7,9 @@ internal import RESP
 /// What comes to the nodes' loops: see `NodeLoop`.
 extension Cluster {
     func loop(_ process: Process, _ index: Int, _ shard: Int) -> NodeLoop {
-        NodeLoop(cluster: self, process: process, index: index, shard: shard)
+        NodeLoop(
+            cluster: self, process: process, index: index, shard: shard,
+            state: process.shards[shard])
     }
 
     /// Hands an event to a shard's loop, which takes it in its next pass.
@@ -25,14 +27,14 @@ extension Cluster {
         guard let process = self[index].process, process.shards[shard].passPlannedNs == nil
         else { return }
         process.shards[shard].passPlannedNs = timeNs
-        let place = Place(node: index, life: self[index].life, shard: shard)
+        let place = LoopID(node: index, life: self[index].life, shard: shard)
         let leastMs = self[index].passMsMin
         let delayNs = random.durationNs(upToMs: weather.passMs + leastMs)
         plan(.pass(place), inNs: UInt64(leastMs) * 1_000_000 + delayNs)
     }
 
     /// One pass of a loop.
-    func runPass(_ place: Place) {
+    func runPass(_ place: LoopID) {
         guard isAlive(place), let process = self[place.node].process else { return }
         let (index, shard) = (place.node, place.shard)
         let sinceNs = process.shards[shard].passPlannedNs ?? timeNs
@@ -45,13 +47,13 @@ extension Cluster {
         process.shards[shard].plane.notePass(ns: timeNs - sinceNs, now: now)
         let inputs = process.shards[shard].inbox
         process.shards[shard].inbox = []
-        for input in inputs { process.shards[shard].work.append(.take(input)) }
+        for input in inputs { process.shards[shard].work.append(.receive(input)) }
         process.shards[shard].work.append(contentsOf: LoopWork.passEnd)
         loop(process, index, shard).goOn()
     }
 
     /// A loop that has stood still goes on.
-    func endStall(_ place: Place) {
+    func endStall(_ place: LoopID) {
         guard isAlive(place), let process = self[place.node].process,
             process.shards[place.shard].isStalled
         else { return }
@@ -64,14 +66,14 @@ extension Cluster {
     func endStalls(_ index: Int) {
         self[index].stall = nil
         for shard in 0..<shardCount(index) {
-            endStall(Place(node: index, life: self[index].life, shard: shard))
+            endStall(LoopID(node: index, life: self[index].life, shard: shard))
         }
     }
 
     /// Sets the shard's timer to when its data plane wants to be woken.
-    func setTimer(_ place: Place) {
+    func setTimer(_ place: LoopID) {
         guard let process = self[place.node].process else { return }
-        let wakeNs = Self.nextWakeNs(&process.shards[place.shard].plane)
+        let wakeNs = process.shards[place.shard].plane.readNextWakeNs()
         guard wakeNs != process.shards[place.shard].wakeNs else { return }
         process.shards[place.shard].wakeNs = wakeNs
         let nowNs = now(place.node).monotonicNs
@@ -79,10 +81,7 @@ extension Cluster {
         plan(.wake(place, atNs: wakeNs), inNs: max(wakeNs, nowNs + 1) - nowNs)
     }
 
-    /// Borrowed: a plane that is only read would be copied.
-    private static func nextWakeNs(_ plane: inout DataPlane) -> UInt64 { plane.nextWakeNs }
-
-    func wake(_ place: Place, _ timeNs: UInt64) {
+    func wake(_ place: LoopID, _ timeNs: UInt64) {
         guard isAlive(place), self[place.node].process?.shards[place.shard].wakeNs == timeNs
         else { return }
         self[place.node].process?.shards[place.shard].wakeNs = .max
@@ -90,7 +89,7 @@ extension Cluster {
     }
 
     /// The worker has written what has come so far; the loop hears of it in a later pass.
-    func writeLate(_ place: Place) {
+    func writeLate(_ place: LoopID) {
         guard isAlive(place), let process = self[place.node].process else { return }
         process.shards[place.shard].isWritingLate = false
         while !self[place.node].isDiskHeld,

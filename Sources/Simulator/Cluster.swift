@@ -21,18 +21,18 @@ final class Cluster {
     /// What is planned.
     enum Happening {
         case arrival(Network.Envelope)
-        case pass(Place)
+        case pass(LoopID)
         /// A shard's timer.
-        case wake(Place, atNs: UInt64)
+        case wake(LoopID, atNs: UInt64)
         /// A loop that stood still goes on; so does a process.
-        case stallEnd(Place)
+        case stallEnd(LoopID)
         case resume(node: Int)
-        case read(Place, NodeLoop.Reading)
-        case scanned(Place, ReadToken, ScanOutcome)
+        case read(LoopID, NodeLoop.Reading)
+        case scanned(LoopID, ReadToken, ScanOutcome)
         /// A worker has done something for a loop, or a timer of its has run down.
-        case due(Place, () -> Void)
+        case due(LoopID, () -> Void)
         /// A worker has written batches that the loop did not wait for.
-        case writtenLate(Place)
+        case writtenLate(LoopID)
         case synced(node: Int, life: Int, batches: Int)
         case topologyStored(node: Int, life: Int)
         case persisted(node: Int, life: Int)
@@ -55,7 +55,7 @@ final class Cluster {
     }
 
     /// A shard's loop in one life of its node.
-    struct Place {
+    struct LoopID {
         var node: Int
         var life: Int
         var shard: Int
@@ -79,7 +79,7 @@ final class Cluster {
     private var nextTickNs: UInt64 = 1_000_000_000
     private var ticks: UInt64 = 0
     private var schedule = Schedule<Happening>()
-    var nodes: [Node] = []
+    var nodes: [Machine] = []
     var network = Network()
     var trace = Trace()
     var clients = Clients()
@@ -89,7 +89,7 @@ final class Cluster {
     var talk = Talk()
     /// What nodes ask each other to carry out, and what is done with the reply. Looked up and never
     /// iterated.
-    var calls: [UInt64: (ScanAnswer) -> Void] = [:]
+    var calls: [UInt64: (Reply?) -> Void] = [:]
     var lastCall: UInt64 = 0
     /// Who waits for a reply besides its client. Looked up and never iterated.
     var listeners: [UInt64: (Reply) -> Void] = [:]
@@ -134,13 +134,13 @@ final class Cluster {
     }
 
     /// The node with this number. Inlined, it loads only what is asked for.
-    subscript(index: Int) -> Node {
+    subscript(index: Int) -> Machine {
         @inline(__always) get { nodes[index - 1] }
         _modify { yield &nodes[index - 1] }
     }
 
     /// Those that were not removed.
-    var members: [Node] { nodes.filter { !$0.isRetired } }
+    var members: [Machine] { nodes.filter { !$0.isRetired } }
 
     /// Who should hold what is what this topology says.
     func follow(_ topology: Topology) { placement = topology.placement }
@@ -149,7 +149,7 @@ final class Cluster {
     func addNode() {
         let index = nodes.count + 1
         let description = Self.description(index, zones: options.zones)
-        nodes.append(Node(description, index: index, shards: options.shards))
+        nodes.append(Machine(description, index: index, shards: options.shards))
     }
 
     /// What a frame of the node says of its sender now.
@@ -314,7 +314,7 @@ final class Cluster {
         }
     }
 
-    func isAlive(_ place: Place) -> Bool {
+    func isAlive(_ place: LoopID) -> Bool {
         self[place.node].isRunning && self[place.node].life == place.life
     }
 

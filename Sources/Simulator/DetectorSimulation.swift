@@ -20,7 +20,7 @@ struct DetectorSimulation {
         case resume(Int)
     }
 
-    private struct Node {
+    private struct Participant {
         var detector: FailureDetector
         var isRunning = true
         var isPaused = false
@@ -49,7 +49,7 @@ struct DetectorSimulation {
     private(set) var byteCount = 0
     /// The largest message, in bytes, without comparisons of all members.
     private(set) var messageSizeMax = 0
-    private var nodes: [Node] = []
+    private var nodes: [Participant] = []
     private var schedule = Schedule<Happening>()
     private var random: SeededRandom
     private let conditions: Conditions
@@ -75,7 +75,7 @@ struct DetectorSimulation {
             let detector = FailureDetector(
                 node: numbers[index], incarnation: incarnation, seed: random.next(),
                 timing: timing)
-            nodes.append(Node(detector: detector))
+            nodes.append(Participant(detector: detector))
             apply(.membersChanged(numbers), to: index)
         }
     }

@@ -207,7 +207,7 @@ struct Governance {
                     .received(message, from: cluster[from].number), at: index, on: connection)
             }
             if case .addresses(let notices) = message {
-                return cluster.mail.take(notices, from: from, at: index, connection)
+                return cluster.mail.noteAddresses(notices, from: from, at: index, connection)
             }
             if case .consensus(let message) = message {
                 cluster.agreement.noteArrival(

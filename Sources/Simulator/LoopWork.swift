@@ -22,7 +22,7 @@ enum LoopInput {
 
 /// A part of a pass. Between any two of them a process can end, and a loop stand still.
 enum LoopWork {
-    case take(LoopInput)
+    case receive(LoopInput)
     /// Writes what is stored so far as one batch, and tells of it.
     case commit
     /// Lets the next effect go that has waited for a batch.

@@ -119,7 +119,7 @@ extension Mail {
         if isNews { send(.addresses(notices), to: other, from: index) }
     }
 
-    func take(
+    func noteAddresses(
         _ notices: [AddressNotice], from sender: Int, at index: Int, _ connection: Connection
     ) {
         guard let process = cluster[index].process else { return }

@@ -146,7 +146,7 @@ struct Mail {
                 hear(clockNs, of: from, at: to, envelope.connection.shard)
             }
             while let message = try payload.next() {
-                take(message, payload.header, envelope)
+                receive(message, payload.header, envelope)
             }
         } catch {
             cluster.violations.append("a frame could not be read: \(error)")
@@ -160,7 +160,7 @@ struct Mail {
             to: index, shard: shard)
     }
 
-    private func take(
+    private func receive(
         _ message: PeerMessage, _ header: PeerFrameHeader, _ envelope: Network.Envelope
     ) {
         let (from, to) = (envelope.from, envelope.to)

@@ -67,6 +67,13 @@ extension NodeLoop {
         switch effect {
         case .reply(let origin, let reply, _): deliver(reply, to: origin)
         case .send(let node, let message, let view, _):
+            if case .handoff(let id, let entries) = message, HealingStatus.isRepair(handoff: id) {
+                for entry in entries {
+                    let (target, key) = (Int(node.rawValue), ObjectKey(entry.key))
+                    cluster.observer?(
+                        .repairSent(node: index, to: target, key, record: entry.record))
+                }
+            }
             if !cluster.mail.send(
                 message, by: view, from: index, shard: shard, to: Int(node.rawValue))
             {
@@ -138,11 +145,11 @@ extension NodeLoop {
     private func note(_ notice: HintNotice, at index: Int) {
         switch notice {
         case .delivered(let target, let records, let left):
-            let target = Node.name(Int(target.rawValue))
+            let target = Machine.name(Int(target.rawValue))
             cluster.trace.note(
                 .hints, cluster[index].name, "gave \(target) \(records) hints, \(left) left")
         case .dropped(let target, let partition, let records, let bound):
-            let target = Node.name(Int(target.rawValue))
+            let target = Machine.name(Int(target.rawValue))
             cluster.trace.note(
                 .hints, cluster[index].name, "dropped \(records) hints for \(target), \(bound)")
             cluster.observer?(.hintsEvicted(node: index, partition))

@@ -1,4 +1,6 @@
+internal import Causality
 internal import Engine
+internal import Essentials
 internal import Membership
 internal import Objects
 internal import PeerProtocol
@@ -51,6 +53,25 @@ extension NodeLoop {
             cluster.ledger.note(
                 stores, by: cluster[index].number, writes: writes,
                 actorsMax: cluster.options.contextActorsMax, origin)
+        }
+    }
+
+    /// Some of these stores take actors out of contexts. Those of members that are gone are buried
+    /// like a tombstone, if nothing of them was alive; all else that goes the checkers will miss.
+    func noteRetired(_ effects: [ShardEffect]) {
+        for case .write(.put(.objects, let name, let record)) in effects {
+            guard let key = try? RecordKey.parseHead(name),
+                var grave = try? Object(decoding: cluster[index].disk.records[key] ?? []),
+                let after = try? Object(decoding: record)
+            else { continue }
+            let staying = grave.context.entries.map(\.actor).filter { actor in
+                after.context.counter(of: actor) > 0 || state.topology.member(actor.node) != nil
+                    || grave.entries.contains { $0.dot.actor == actor }
+            }
+            grave.retire(staying + grave.context.exceptions.map(\.actor))
+            guard !grave.isUnknown else { continue }
+            cluster.bury(key, grave)
+            cluster.observer?(.purged(node: index, key, grave))
         }
     }
 

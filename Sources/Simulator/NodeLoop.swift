@@ -13,19 +13,15 @@ internal import Records
 /// made of parts (`LoopWork`), between any two of which the process can end, or the loop stand
 /// still while time goes on.
 struct NodeLoop {
-    unowned let cluster: Cluster
+    let cluster: Cluster
     let process: Process
     /// The node's number.
     let index: Int
     let shard: Int
+    let state: Process.Shard
 
-    var state: Process.Shard {
-        get { process.shards[shard] }
-        nonmutating _modify { yield &process.shards[shard] }
-    }
-
-    var place: Cluster.Place {
-        Cluster.Place(node: index, life: cluster[index].life, shard: shard)
+    var place: Cluster.LoopID {
+        Cluster.LoopID(node: index, life: cluster[index].life, shard: shard)
     }
 
     /// Does what is left to do, up to a point where the process ends or the loop stands still.
@@ -61,7 +57,7 @@ struct NodeLoop {
         _ part: LoopWork
     ) {
         switch part {
-        case .take(let input): take(input)
+        case .receive(let input): receive(input)
         case .commit: commit()
         case .release:
             guard let effect = state.pass.release() else { return }
@@ -90,9 +86,9 @@ struct NodeLoop {
 
     // MARK: Taking in
 
-    private func take(_ input: LoopInput) {
+    private func receive(_ input: LoopInput) {
         switch input {
-        case .event(let event): take(event)
+        case .event(let event): receive(event)
         case .arrived(let message, let node, let connection, let header):
             route(message, from: node, connection, header)
         case .routed(let message, let node, let connection, let header, let arrivedNs):
@@ -111,7 +107,7 @@ struct NodeLoop {
         }
     }
 
-    private func take(_ event: ShardEvent) {
+    private func receive(_ event: ShardEvent) {
         if case .received(.executed(let id, let bytes), _, _, _) = event {
             return cluster.scans.endCall(id, bytes)
         }
@@ -175,8 +171,7 @@ struct NodeLoop {
         // A command that was handed over goes by the time at which it is looked at.
         var isForward = false
         if case .received(.forward, _, _, _) = event { isForward = true }
-        let latestBeginNs = state.plane.latestBeginNs
-        if isForward || latestBeginNs > now.monotonicNs {
+        if isForward || state.plane.isAwaitingBegin(atNs: now.monotonicNs) {
             state.passNow = cluster.now(index)
             state.clockReadNs = cluster.timeNs
         }
@@ -185,7 +180,11 @@ struct NodeLoop {
         if case .received(let message, _, _, let header) = event, header.epoch != epoch {
             cluster.observer?(.heardAcross(node: index, epoch: epoch, message, header, effects))
         }
+        if case .topologyAdopted(let topology) = event, state.plane.epoch > epoch {
+            cluster.observer?(.adopted(place, topology))
+        }
         let after = state.plane.counters
+        if after.actorsRetired != before.actorsRetired { noteRetired(effects) }
         if after.standIns != before.standIns { cluster.noteStandIn(event) }
         let standIns = after.standInWrites - before.standInWrites
         // A key whose record tells too little gets a dot of its own, which is no write.

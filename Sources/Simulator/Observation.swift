@@ -16,6 +16,13 @@ enum Observation {
     case lost(UInt64)
     /// A client has seen all pages of a scan.
     case scanned(ScanRecord)
+    /// A client has been told by DBSIZE, while all was well and nobody wrote, how many keys there
+    /// are.
+    case counted(Int)
+    /// A replica sends another one this record, since a comparison has found that it is missing.
+    case repairSent(node: Int, to: Int, ObjectKey, record: [UInt8])
+    /// A shard serves by this topology now, and has ended what that concerns.
+    case adopted(Cluster.LoopID, Topology)
     /// A node's engine has decided to store this; it is in no batch yet.
     case stored(node: Int, ObjectKey, Object)
     /// The same with what another node has missed.
@@ -36,13 +43,13 @@ enum Observation {
     /// An admin was told that a flush is made, and that some members have not dropped their data.
     case flushedBut(ProposalID)
     /// An effect waits for a batch, and leaves when that is on the disk.
-    case held(Cluster.Place, ShardEffect)
-    case released(Cluster.Place, ShardEffect)
+    case held(Cluster.LoopID, ShardEffect)
+    case released(Cluster.LoopID, ShardEffect)
     /// What a node that follows the topology of this epoch made of a request from another epoch.
     case heardAcross(
         node: Int, epoch: UInt64, PeerMessage, PeerFrameHeader, [ShardEffect])
     /// A node has just done what a trap was waiting for.
-    case trapped(node: Int, Node.Trap, target: Int?)
+    case trapped(node: Int, Machine.Trap, target: Int?)
     /// A node that is no primary of the key takes part in what happens to it; nil for some key.
     case usedFallback(ObjectKey?, hasCoordinated: Bool)
     /// A process that stood still goes on.

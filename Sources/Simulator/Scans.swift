@@ -24,12 +24,12 @@ struct Scans {
         _ scan: KeyScan, _ wanted: ConsistencyOverride, at index: Int,
         done: @escaping (ScanAnswer) -> Void
     ) {
-        let place = Cluster.Place(node: index, life: cluster[index].life, shard: Self.loop)
+        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: Self.loop)
         cluster.plan(.due(place) { begin(scan, wanted, place, done: done) })
     }
 
     private func begin(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, _ place: Cluster.Place,
+        _ scan: KeyScan, _ wanted: ConsistencyOverride, _ place: Cluster.LoopID,
         done: @escaping (ScanAnswer) -> Void
     ) {
         guard let process = cluster[place.node].process else { return }
@@ -47,7 +47,7 @@ struct Scans {
     }
 
     /// Reads a page of a node's own records, on a worker.
-    func scanHeld(_ scan: KeyScan, _ place: Cluster.Place, done: @escaping (ScanAnswer) -> Void) {
+    func scanHeld(_ scan: KeyScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
         guard let topology = cluster[place.node].process?.shards[place.shard].topology,
             let part = scan.part(heldBy: cluster[place.node].number, in: topology.placement)
         else { return done(.notHeld) }
@@ -61,25 +61,87 @@ struct Scans {
                 for key in cluster[place.node].disk.keys where part.positions.contains(key.position)
                 {
                     let record = cluster[place.node].disk.records[key] ?? []
-                    guard reader.take(RecordKey.head(of: key), record) else { break }
+                    guard reader.add(RecordKey.head(of: key), record) else { break }
                 }
                 let page = reader.page
                 done(page.isDamaged ? .unreadable : .page(scan.page(page, of: part)))
             }, inNs: delayNs)
     }
 
+    // MARK: Numbers of keys
+
+    /// A client asks a node for DBSIZE.
+    func count(at index: Int, done: @escaping (Int) -> Void) {
+        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: Self.loop)
+        cluster.plan(.due(place) { beginCount(place, done: done) })
+    }
+
+    private func beginCount(_ place: Cluster.LoopID, done: @escaping (Int) -> Void) {
+        guard let shard = cluster[place.node].process?.shards[place.shard] else { return }
+        let partitions = shard.topology.partitioning.count
+        let others = shard.topology.members.map(\.number).filter {
+            $0 != cluster[place.node].number && shard.plane.canReach($0)
+        }
+        var round = CountRound(own: countLed(by: place.node), others: others)
+        func settle() {
+            if let total = round.total { done(total.estimate(partitions: partitions).live) }
+        }
+        settle()
+        for node in round.asked {
+            call(CountRound.question, on: Int(node.rawValue), from: place) {
+                round.noteAnswer($0, from: node)
+                settle()
+            }
+        }
+    }
+
+    private func countLed(by index: Int) -> KeyCount {
+        let shards = cluster[index].process?.shards ?? []
+        var count = KeyCount.none
+        for (number, shard) in shards.enumerated() {
+            let led = shard.topology.partitioning.all.filter {
+                $0.index % shards.count == number
+                    && shard.topology.placement.isLed(
+                        $0, by: cluster[index].number, canReach: shard.plane.canReach)
+            }
+            count.add(shard.plane.vnodes.count(led, nowMs: cluster.now(index).wallMs))
+        }
+        return count
+    }
+
+    /// Counts what a node that starts has on its disk. A server does so again and again; here all
+    /// that follows is left to the data planes, so that nothing hides what they miscount.
+    func takeCensus(of index: Int) {
+        guard let process = cluster[index].process else { return }
+        let (now, partitioning) = (cluster.now(index), cluster.sharding.partitioning)
+        let flushed = Timestamp(rawValue: process.shards[0].topology.flushStamp)
+        var found = Array(
+            repeating: KeyCensus(flushed: flushed, nowMs: now.wallMs), count: partitioning.count)
+        for key in cluster[index].disk.keys {
+            let record = cluster[index].disk.records[key] ?? []
+            found[partitioning.partition(of: key.position).index].add(record)
+        }
+        var effects: [ShardEffect] = []
+        for partition in partitioning.all {
+            for census in [nil, found[partition.index]] {
+                process.shards[partition.index % process.shards.count].plane.apply(
+                    .counted(partition, census), now: now, into: &effects)
+            }
+        }
+    }
+
     // MARK: Between nodes
 
     /// Has another node carry out a command; `done` is told within the time-out.
     func call(
-        _ words: [[UInt8]], on node: Int, from place: Cluster.Place,
-        done: @escaping (ScanAnswer) -> Void
+        _ words: [[UInt8]], on node: Int, from place: Cluster.LoopID,
+        done: @escaping (Reply?) -> Void
     ) {
         cluster.lastCall += 1
         let id = cluster.lastCall
         let message = PeerMessage.execute(id: id, arguments: words)
         guard cluster.mail.send(message, from: place.node, shard: place.shard, to: node) else {
-            return done(ScanAnswer(nil))
+            return done(nil)
         }
         cluster.calls[id] = done
         cluster.plan(
@@ -93,9 +155,9 @@ struct Scans {
         var parser = ReplyParser()
         parser.append(bytes ?? [])
         if case .reply(let reply) = parser.next() {
-            done(ScanAnswer(reply))
+            done(reply)
         } else {
-            done(ScanAnswer(nil))
+            done(nil)
         }
     }
 
@@ -103,15 +165,17 @@ struct Scans {
     func execute(
         _ id: UInt64, _ arguments: [[UInt8]], for connection: Connection, _ index: Int, _ shard: Int
     ) {
-        let place = Cluster.Place(node: index, life: cluster[index].life, shard: shard)
-        guard let request = try? ScanRequest(arguments: arguments), let scan = KeyScan(request)
-        else { return cluster.violations.append("a node asked another for what no node asks") }
-        scanHeld(scan, place) { answer in
+        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: shard)
+        func answer(_ reply: Reply) {
             var bytes: [UInt8] = []
-            ReplyEncoder(version: .three).encode(answer.reply, into: &bytes)
+            ReplyEncoder(version: .three).encode(reply, into: &bytes)
             cluster.mail.sendAnswer(
                 .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
         }
+        guard arguments != CountRound.question else { return answer(countLed(by: index).reply) }
+        guard let request = try? ScanRequest(arguments: arguments), let scan = KeyScan(request)
+        else { return cluster.violations.append("a node asked another for what no node asks") }
+        scanHeld(scan, place) { answer($0.reply) }
     }
 }
 
@@ -120,12 +184,12 @@ private final class ScanTask {
     private var round: ScanRound
     private let wanted: ConsistencyOverride
     private unowned let cluster: Cluster
-    private let place: Cluster.Place
+    private let place: Cluster.LoopID
     private let done: (ScanAnswer) -> Void
 
     init(
         _ round: ScanRound, _ wanted: ConsistencyOverride, _ cluster: Cluster,
-        _ place: Cluster.Place, done: @escaping (ScanAnswer) -> Void
+        _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void
     ) {
         self.round = round
         self.wanted = wanted
@@ -152,7 +216,7 @@ private final class ScanTask {
             case .read: cluster.scans.scanHeld(round.scan, place) { self.apply(.told($0)) }
             case .ask(let node, let words):
                 cluster.scans.call(words, on: Int(node.rawValue), from: place) {
-                    self.apply(.told($0))
+                    self.apply(.told(ScanAnswer($0)))
                 }
             case .look(let key):
                 let number = cluster.submit([Array("EXISTS".utf8), key], at: place.node, wanted)

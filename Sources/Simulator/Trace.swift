@@ -75,7 +75,7 @@ struct Trace {
         }
         guard topics.contains(topic) else { return }
         let text = text(message)
-        append("\(Node.name(from)) → \(Node.name(to))", text)
+        append("\(Machine.name(from)) → \(Machine.name(to))", text)
     }
 
     private mutating func text(_ message: PeerMessage) -> String {
@@ -93,7 +93,8 @@ struct Trace {
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)
             return
-                "hint for \(Node.name(Int(target.rawValue))): \(Text.show(key.bytes)) = \(object)"
+                "hint for \(Machine.name(Int(target.rawValue))): "
+                + "\(Text.show(key.bytes)) = \(object)"
                 + (wantsDurability ? ", durably" : "")
         case .handoff(_, let entries):
             let objects = entries.map { entry in

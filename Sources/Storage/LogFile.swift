@@ -112,7 +112,7 @@ struct LogWalk {
             }
             place += Self.headerSize
             guard place + length <= block.upperBound else { return false }
-            take(bytes[place..<place + length], kind: kind, of: file)
+            addFragment(bytes[place..<place + length], kind: kind, of: file)
             if isForeign || hole != nil {
                 isAtEnd = true
                 return true
@@ -123,7 +123,7 @@ struct LogWalk {
         return isFull || place == block.upperBound
     }
 
-    private mutating func take(_ fragment: ArraySlice<UInt8>, kind: UInt8, of file: UInt64) {
+    private mutating func addFragment(_ fragment: ArraySlice<UInt8>, kind: UInt8, of file: UInt64) {
         switch kind {
         case 1, 2: head = Array(fragment.prefix(Self.recordHeadSize))
         case 3, 4:

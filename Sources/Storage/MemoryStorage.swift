@@ -210,6 +210,13 @@ public final class MemoryStorage: StorageEngine {
     /// Nothing is merged here.
     public func goOnBesideDamage() {}
 
+    public func waitForMergesAgain() -> Bool { true }
+
+    /// Nor are there tables.
+    public func findDamagedBlocks(countMax: Int) -> [DamagedBlocks] { [] }
+
+    public func giveUp(_ blocks: DamagedBlocks) -> Int { 0 }
+
     public func flush() {}
 
     public var storableBytesMax: Int { state.withLock { $0.faults.stallsWrites ? 0 : .max } }

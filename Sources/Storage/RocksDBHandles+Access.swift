@@ -101,17 +101,21 @@ extension RocksDBHandles {
         rocksdb_set_perf_level(Int32(rocksdb_disable))
     }
 
-    /// Lets writes go on however much waits to be merged: what is damaged never will be. In force
-    /// until the database is opened again.
-    func stopWaitingForMerges() throws(StorageError) {
+    /// Whether writes wait where much is to be merged, as they do after opening. What is damaged
+    /// cannot be merged.
+    func setWaitingForMerges(_ isWaiting: Bool) throws(StorageError) {
         let bounds = [
-            ("level0_stop_writes_trigger", "1000000000"),
-            ("level0_slowdown_writes_trigger", "1000000000"),
-            ("hard_pending_compaction_bytes_limit", "0"),
-            ("soft_pending_compaction_bytes_limit", "0"),
+            ("level0_stop_writes_trigger", RocksDBOptions.level0StopFiles, 1_000_000_000),
+            ("level0_slowdown_writes_trigger", RocksDBOptions.level0SlowdownFiles, 1_000_000_000),
+            // RocksDB's defaults.
+            ("hard_pending_compaction_bytes_limit", 256 << 30, 0),
+            ("soft_pending_compaction_bytes_limit", 64 << 30, 0),
         ]
         for family in Family.allCases {
-            for (name, value) in bounds { try set(name, to: value, family) }
+            // No bound for slowing down is ever above that for stopping.
+            for (name, usual, none) in isWaiting ? bounds.reversed() : bounds {
+                try set(name, to: String(isWaiting ? usual : none), family)
+            }
         }
     }
 

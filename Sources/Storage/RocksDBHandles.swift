@@ -57,6 +57,11 @@ internal import Records
     /// Compactions that were given up since they met damaged data.
     var damagedCompactions: UInt64 { unsafe martlet_events_damaged_compactions(events) }
 
+    /// Why the last of them was; nil where none was since the last call.
+    func takeCompactionDamage() -> String? {
+        unsafe RocksDBStatus(taking: martlet_events_take_damage(events))?.text
+    }
+
     func pointer(_ family: Family) -> OpaquePointer { unsafe families[family.index] }
 }
 

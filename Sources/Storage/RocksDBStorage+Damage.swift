@@ -1,5 +1,6 @@
 internal import CRocksDB
 public import Records
+internal import Synchronization
 
 /// What can be read where a scan meets damage.
 ///
@@ -37,7 +38,7 @@ extension RocksDBStorage {
             memory.next()
         }
         try memory.checkStatus()
-        try handles.withTables(of: family, from: start, to: end) { name in
+        try handles.withTables(of: family, from: start, to: end) { name, _, _ in
             // A compaction's output is the same, and in the list by the next time.
             guard let table = TableReader(options.directory + name) else { return }
             var count = 0
@@ -51,11 +52,69 @@ extension RocksDBStorage {
     }
 }
 
+/// Getting rid of damaged blocks: see `BlockPlace`.
+extension RocksDBStorage {
+    /// Remembers the table that an error tells of, if it does.
+    func suspectTable(of reason: String) {
+        guard let place = BlockPlace(error: reason) else { return }
+        suspectedTables.withLock { _ = $0.insert(place.table) }
+    }
+
+    public func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks] {
+        checkOpen()
+        if let reason = handles.takeCompactionDamage() { suspectTable(of: reason) }
+        // Whatever stays damaged is met again.
+        let suspected = suspectedTables.withLock { exchange(&$0, with: []) }
+        guard !suspected.isEmpty else { return [] }
+        var found: [DamagedBlocks] = []
+        try handles.withTables(of: .objects, from: [], to: nil) { path, first, last in
+            let name = String(path.dropFirst())
+            guard suspected.contains(name), let table = TableReader(options.directory + path) else {
+                return
+            }
+            var from: [UInt8]? = first
+            while var start = from, found.count < countMax {
+                let defect = table.read(from: start) { key, _ in
+                    start = key
+                    return true
+                }
+                guard let defect, let place = BlockPlace(error: defect),
+                    place.endOffset <= table.dataSize
+                else { return }
+                from =
+                    KeyNumber(start).next(upTo: KeyNumber(last)) {
+                        table.defect(at: $0.key) == nil
+                    }?.key
+                found.append(DamagedBlocks(table: name, start: start, end: from ?? last + [0]))
+            }
+        }
+        return found
+    }
+
+    public func giveUp(_ blocks: DamagedBlocks) throws(StorageError) -> Int {
+        checkOpen()
+        guard let table = TableReader(options.directory + "/" + blocks.table) else { return 0 }
+        // What lies behind them has not been given back, if it is damaged, too.
+        let behind = table.defect(at: blocks.end).flatMap { BlockPlace(error: $0) }
+        var blanked: [BlockPlace] = []
+        while let defect = table.read(from: blocks.start, { key, _ in key == blocks.start }),
+            let place = BlockPlace(error: defect), place.endOffset <= table.dataSize,
+            place != behind
+        {
+            guard place != blanked.last else { throw .corrupt(reason: defect) }
+            try place.blank(in: options.directory)
+            blanked.append(place)
+        }
+        return blanked.count
+    }
+}
+
 extension RocksDBHandles {
-    /// Calls `body` with the name of each table that may have keys of the range. None is deleted
-    /// meanwhile.
+    /// Calls `body` with the name, the first key and the last of each table that may have keys of
+    /// the range. None is deleted meanwhile.
     fileprivate func withTables(
-        of family: Family, from start: [UInt8], to end: [UInt8]?, _ body: (String) -> Void
+        of family: Family, from start: [UInt8], to end: [UInt8]?,
+        _ body: (_ name: String, _ first: [UInt8], _ last: [UInt8]) -> Void
     ) throws(StorageError) {
         var status: StatusPointer = nil
         unsafe rocksdb_disable_file_deletions(database, &status)
@@ -84,7 +143,7 @@ extension RocksDBHandles {
             let last = unsafe key(rocksdb_livefiles_largestkey, index)
             let isBehind = end.map { !first.lexicographicallyPrecedes($0) } ?? false
             guard !isBehind, !last.lexicographicallyPrecedes(start) else { continue }
-            body(unsafe String(cString: name))
+            body(unsafe String(cString: name), first, last)
         }
     }
 }

@@ -26,7 +26,12 @@ extension RocksDBStorage {
             }
             iterator.next()
         }
-        try iterator.checkStatus()
+        do throws(StorageError) {
+            try iterator.checkStatus()
+        } catch {
+            suspectTable(of: error.reason)
+            throw error
+        }
         return .finished
     }
 

@@ -26,6 +26,10 @@ public final class RocksDBStorage: StorageEngine {
     public let isRecovered: Bool
 
     let handles: RocksDBHandles
+    /// Tables in which a damaged block was met, and that were not looked into since.
+    let suspectedTables = Mutex<Set<String>>([])
+    /// Whether writes go on however much waits to be merged.
+    private let isBesideDamage = Atomic(false)
     private let mark: LogMark
     private let isClosed = Atomic(false)
     private let space: Mutex<SpaceFloor>
@@ -175,7 +179,12 @@ public final class RocksDBStorage: StorageEngine {
         _ key: [UInt8], from family: Family, mayBlock: Bool
     ) throws(StorageError) -> ReadResult {
         checkOpen()
-        return try handles.read(key, from: family, mayBlock: mayBlock)
+        do throws(StorageError) {
+            return try handles.read(key, from: family, mayBlock: mayBlock)
+        } catch {
+            suspectTable(of: error.reason)
+            throw error
+        }
     }
 
     public func write(
@@ -246,7 +255,19 @@ public final class RocksDBStorage: StorageEngine {
 
     public func goOnBesideDamage() throws(StorageError) {
         checkOpen()
-        try handles.stopWaitingForMerges()
+        try handles.setWaitingForMerges(false)
+        isBesideDamage.store(true, ordering: .relaxed)
+    }
+
+    public func waitForMergesAgain() throws(StorageError) -> Bool {
+        checkOpen()
+        let haveCaughtUp = Family.allCases.allSatisfy {
+            handles.property(.level0Files, $0) <= RocksDBOptions.level0CompactionFiles
+        }
+        guard haveCaughtUp else { return false }
+        try handles.setWaitingForMerges(true)
+        isBesideDamage.store(false, ordering: .relaxed)
+        return true
     }
 
     public var storableBytesMax: Int {
@@ -256,7 +277,8 @@ public final class RocksDBStorage: StorageEngine {
         // Whoever merges or scans tables holds a block of each, and a large value is one. Fewer are
         // not merged, and beside damage they only become more.
         let tables = Int(clamping: handles.property(.level0Files, .objects))
-        guard tables > RocksDBOptions.level0CompactionFiles, handles.damagedCompactions == 0
+        guard tables > RocksDBOptions.level0CompactionFiles,
+            !isBesideDamage.load(ordering: .relaxed)
         else { return .max }
         return options.memtableBytes / tables
     }

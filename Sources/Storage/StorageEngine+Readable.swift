@@ -34,6 +34,19 @@ extension StorageEngine {
         }
     }
 
+    /// The first keys that cannot be read for these blocks, and of which other tables have older
+    /// records. Blocks: never on a loop.
+    public func hiddenKeys(behind blocks: DamagedBlocks) throws(StorageError) -> [[UInt8]] {
+        let countMax = 1024
+        var from = blocks.start
+        while true {
+            let keys = try readableKeys(.objects, from: from, to: blocks.end, countMax: countMax)
+            let hidden = keys.filter { (try? read($0, from: .objects, mayBlock: true)) == nil }
+            guard hidden.isEmpty, keys.count == countMax else { return hidden }
+            from = keys[countMax - 1] + [0]
+        }
+    }
+
     /// Reads each key by itself, where a scan cannot.
     private func visitEach(
         _ family: Family, from start: [UInt8], to end: [UInt8]?, _ left: inout ScanLimits,

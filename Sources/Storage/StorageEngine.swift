@@ -85,6 +85,20 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// more. Blocks.
     func goOnBesideDamage() throws(StorageError)
 
+    /// Ends that; false, and not yet, while merges have not caught up. Blocks.
+    func waitForMergesAgain() throws(StorageError) -> Bool
+
+    /// The damaged blocks of those tables of objects in which reads, scans or merges have met any
+    /// since the last call. Reads these tables whole: never on a loop.
+    func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks]
+
+    /// Takes the blocks for empty from now on, so that their table can be merged again; returns how
+    /// many they were. Never on a loop.
+    ///
+    /// A key that could not be read for them is then absent, or has an older record: the caller has
+    /// written all anew of which that would be wrong (`hiddenKeys` are those with older records).
+    func giveUp(_ blocks: DamagedBlocks) throws(StorageError) -> Int
+
     /// Writes what is in memory only to tables, and waits for it: a start has less of the log to
     /// read then, and what was deleted gives its space back. Never on a loop.
     func flush() throws(StorageError)

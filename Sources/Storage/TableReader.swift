@@ -3,7 +3,7 @@ internal import Glibc
 
 /// Reads one table file by itself, whether it is part of an open database or not.
 @safe struct TableReader: ~Copyable {
-    private typealias Visit = (_ key: [UInt8], _ value: [UInt8]) -> Bool
+    typealias Visit = (_ key: [UInt8], _ value: [UInt8]) -> Bool
 
     private let table: OpaquePointer
 
@@ -26,21 +26,27 @@ internal import Glibc
         var from: [UInt8]? = start
         while let start = from {
             var last = start
-            let isWhole = read(from: start) { key, value in
+            let defect = read(from: start) { key, value in
                 if let end, !key.lexicographicallyPrecedes(end) { return false }
                 last = key
                 return visit(key, value)
             }
-            guard !isWhole else { return }
+            guard defect != nil else { return }
             let next = KeyNumber(last).next(upTo: end.map { KeyNumber($0) } ?? KeyNumber(.max)) {
-                read(from: $0.key) { _, _ in false }
+                self.defect(at: $0.key) == nil
             }
             from = next?.key
         }
     }
 
-    /// Whether no damage was met before the table's end, or before `visit` returned false.
-    private func read(from start: [UInt8], _ visit: Visit) -> Bool {
+    /// Where the blocks with its records end.
+    var dataSize: UInt64 { unsafe martlet_table_data_size(table) }
+
+    /// What is wrong with the first record from `key` on, in RocksDB's words; nil for nothing.
+    func defect(at key: [UInt8]) -> String? { read(from: key) { _, _ in false } }
+
+    /// Returns the damage that was met before the table's end, or before `visit` returned false.
+    func read(from start: [UInt8], _ visit: Visit) -> String? {
         withoutActuallyEscaping(visit) { visit in
             let visitor = Visitor(visit)
             let defect = unsafe start.withUnsafeBytes { start in
@@ -59,7 +65,7 @@ internal import Glibc
             }
             withExtendedLifetime(visitor) {}
             defer { unsafe free(defect) }
-            return unsafe defect == nil
+            return unsafe defect.map { unsafe String(cString: $0) }
         }
     }
 

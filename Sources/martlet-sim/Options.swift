@@ -83,7 +83,7 @@ struct Options: Sendable, Equatable {
             guard let value = parts.count == 2 ? String(parts[1]) : rest.popFirst() else {
                 throw .usage("'\(name)' needs a value")
             }
-            try take(name, value)
+            try set(name, value)
         }
         try check(given)
     }
@@ -104,7 +104,7 @@ struct Options: Sendable, Equatable {
         return true
     }
 
-    private mutating func take(_ name: String, _ value: String) throws(Failure) {
+    private mutating func set(_ name: String, _ value: String) throws(Failure) {
         switch name {
         case "--seeds": seeds = try Self.number(name, value, 1...10_000_000)
         case "--seconds":

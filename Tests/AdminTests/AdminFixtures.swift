@@ -48,7 +48,7 @@ final class FixedBackend: AdminBackend {
 
     func ring() throws(AdminError) -> RingReport {
         try check()
-        let node = RingReport.Node(
+        let node = RingReport.Holder(
             number: 1, clientAddress: "127.0.0.1:7379", zone: "a", weight: 100, vnodes: 2,
             vnodesAsked: 2.5, firstPlaces: 1, firstPlacesAsked: 1)
         return RingReport(epoch: 3, n: 3, zoneViolations: 0, nodes: [node], table: [[1], [1]])
@@ -83,7 +83,8 @@ final class FixedBackend: AdminBackend {
         try check()
         return RemovalReport(
             nodes: words.map {
-                RemovalReport.Node(number: Int($0) ?? 0, id: "0c", peerAddress: "x:1", vnodes: 2)
+                RemovalReport.RemovedMember(
+                    number: Int($0) ?? 0, id: "0c", peerAddress: "x:1", vnodes: 2)
             }, epoch: 4, isMade: false, obstacle: removal == .recover ? "it is not lost" : nil,
             consequences: ["It is gone."])
     }
@@ -97,7 +98,7 @@ final class FixedBackend: AdminBackend {
 
     func transfers() throws(AdminError) -> TransferReport {
         try check()
-        let node = TransferReport.Node(
+        let node = TransferReport.Party(
             number: 4, clientAddress: "x:1", isLeaving: false, vnodes: 83, vnodesWanted: 192,
             vnodesToGet: 109, vnodesToGive: 0)
         let partition = TransferReport.Partition(

@@ -107,8 +107,8 @@ import Testing
     @Test mutating func `finer leaves are compared before keys are read`() throws {
         let partitioning = scope.routing.partitioning
         let count = Segments.count(of: partitioning, scale: 2)
-        objects.trees.take(
-            partitioning.all.map { _ in
+        objects.trees.start(
+            with: partitioning.all.map { _ in
                 var tree = SumTree(isKnown: true, scale: 2)
                 for leaf in 0..<count {
                     tree.set(KeySum(marks: 1, count: 1), of: leaf, of: count)

@@ -13,7 +13,7 @@ import Testing
             consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))
         var flight = ForwardFlight(arrival: Arrival(request: request, atNs: 0), order: 1)
         let node = NodeNumber(rawValue: 2)
-        let number: UInt64 = 5 << 34 | 7
+        let number: UInt64 = 5 << 36 | 7
         flight.last = .init(node: node, atNs: 0)
         #expect(flight.expects(number, from: node))
         flight.last = .init(node: node, atNs: 1, isSecondTry: true)

@@ -220,13 +220,13 @@ import Testing
         var taken = ForwardsTaken()
         let (one, other) = (LinkID(rawValue: 1), LinkID(rawValue: 2))
         let isNew: [Bool] = [5, 5, 3, 3, 6, 80, 5, 17, 17, 16, 200].map {
-            taken.take($0, one, nowNs: 1)
+            taken.insert($0, one, nowNs: 1)
         }
         #expect(
             isNew == [
                 true, false, true, false, true, true, false, true, false, false, true,
             ])
-        let isNewElsewhere = taken.take(5, other, nowNs: 1)
+        let isNewElsewhere = taken.insert(5, other, nowNs: 1)
         #expect(isNewElsewhere)
     }
 

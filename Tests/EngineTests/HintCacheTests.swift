@@ -12,7 +12,7 @@ import Testing
 
     /// Puts a hint in as the engine does: the key first, then what is kept of it.
     private func put(_ number: Int, size: Int, batch: UInt64, into cache: inout HintCache) {
-        cache.insert(key(number), HintCache.Entry(), writtenBatch: batch - 1)
+        cache.insert(key(number), HintCache.KeyHints(), writtenBatch: batch - 1)
         _ = cache.update(key(number)) { entry in
             entry.copies.append(HintCache.Copy(target: target, object: Object(), size: size))
             entry.batch = batch
@@ -42,7 +42,7 @@ import Testing
     @Test func `what is not written yet stays, whatever its size`() {
         var cache = HintCache()
         for number in 0..<20 {
-            cache.insert(key(number), HintCache.Entry(), writtenBatch: 0)
+            cache.insert(key(number), HintCache.KeyHints(), writtenBatch: 0)
             _ = cache.update(key(number)) { entry in
                 entry.copies.append(
                     HintCache.Copy(target: target, object: Object(), size: 1 << 20))
@@ -50,7 +50,7 @@ import Testing
             }
         }
         for number in 0..<20 { #expect(cache[key(number)]?.copies.count == 1) }
-        for number in 20..<40 { cache.insert(key(number), HintCache.Entry(), writtenBatch: 1) }
+        for number in 20..<40 { cache.insert(key(number), HintCache.KeyHints(), writtenBatch: 1) }
         #expect(cache.bytes <= HintCache.bytesMax)
     }
 }

@@ -47,7 +47,7 @@ import Testing
             "CLinux": ["Platform"], "CRocksDB": ["Storage"], "CRocksDBEvents": ["Storage"],
             "CUV": ["Platform"],
             "CCrypto": ["Platform"],
-            "CXXHash": ["Hashing"], "CMicroHTTPD": ["Admin"],
+            "CXXHash": ["Hashing", "Storage"], "CMicroHTTPD": ["Admin"],
         ]
         for file in Repository.sources {
             for (module, line) in file.imports where isSystemLibrary(module) {

@@ -18,6 +18,14 @@ import Testing
         #expect(long.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value) lines" } == [])
     }
 
+    /// All of its files, with what they import and explain.
+    @Test func `the data plane is no more than the switch and the order`() {
+        let files = Repository.sources.filter { file in
+            TypeLengths.types(in: file).contains { $0.name == "DataPlane" }
+        }
+        #expect((100..<800).contains(files.reduce(0) { $0 + $1.lines.count }))
+    }
+
     /// Each room says in one file, `…Host.swift`, what it uses of the shard and of the node.
     @Test func `rooms of the server know neither the shard nor all of the node`() {
         let rooms = ["Control", "Peering", "Scans", "Session", "Upkeep"]

@@ -29,7 +29,7 @@ import Testing
             }
             #expect(begun - answered <= 1000)
             for _ in 0..<min(300, begun - answered) {
-                progress.take(.integer(1), (.max - 10) &+ UInt32(answered))
+                progress.noteReply(.integer(1), (.max - 10) &+ UInt32(answered))
                 answered += 1
             }
         }

@@ -15,7 +15,7 @@ import Testing
 
     private func change(_ reading: ClusterReading, readings: Int = 10) -> [Int]? {
         var balance = WeightBalance()
-        for _ in 0..<readings { balance.take(reading) }
+        for _ in 0..<readings { balance.note(reading) }
         return balance.change(in: reading).map { [$0.node, $0.weight] }
     }
 
@@ -52,7 +52,7 @@ import Testing
             let loads = zip(weights, capacities).map { 200 * Double($0) / whole / $1 }
             var balance = WeightBalance()
             let reading = Self.reading(loads, weights: weights)
-            for _ in 0..<10 { balance.take(reading) }
+            for _ in 0..<10 { balance.note(reading) }
             guard let change = balance.change(in: reading) else { break }
             weights[change.node - 1] = change.weight
             changes += 1

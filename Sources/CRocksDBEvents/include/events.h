@@ -24,6 +24,9 @@ void martlet_events_survive_damage(martlet_events_t *events, void *options);
 // How many compactions have failed so.
 uint64_t martlet_events_damaged_compactions(martlet_events_t *events);
 
+// Why the last of them has, to be freed with `free`; NULL where none has since the last call.
+char *martlet_events_take_damage(martlet_events_t *events);
+
 #ifdef __cplusplus
 }
 #endif

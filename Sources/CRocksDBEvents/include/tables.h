@@ -27,6 +27,9 @@ typedef struct martlet_table martlet_table_t;
 char *martlet_table_open(const char *path, martlet_table_t **table);
 void martlet_table_close(martlet_table_t *table);
 
+// Where the blocks with its records end: filter, index and properties follow.
+uint64_t martlet_table_data_size(const martlet_table_t *table);
+
 // Hands the newest record of each key from `start` on to `visit`, in their order, until that
 // returns 0. A damaged part of the table ends it with an error.
 char *martlet_table_read(const martlet_table_t *table, const char *start, size_t start_size,

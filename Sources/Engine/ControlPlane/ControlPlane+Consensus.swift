@@ -94,9 +94,9 @@ extension ControlPlane {
             switch effect {
             case .store(let write): effects.append(.persist(write))
             case .send(let node, let message): effects.append(.send(node, .consensus(message)))
-            case .apply(let entry): take(entry, now: now, into: &effects)
+            case .apply(let entry): noteAgreed(entry, now: now, into: &effects)
             case .restore(let snapshot):
-                take(Topology.agreed(snapshot.state), now: now, into: &effects)
+                noteAgreed(Topology.agreed(snapshot.state), now: now, into: &effects)
             case .lead(let term):
                 effects.append(.observed(.led(term: term)))
                 startDeciding(term, now: now, into: &effects)
@@ -177,16 +177,17 @@ extension ControlPlane {
             .electorateProposed(electorate(without: [leaving[0]])), now: now, into: &effects)
     }
 
-    private mutating func take(_ entry: RaftEntry, now: Now, into effects: inout [Effect]) {
+    private mutating func noteAgreed(_ entry: RaftEntry, now: Now, into effects: inout [Effect]) {
         effects.append(
             .observed(
                 .applied(
                     index: entry.index, term: entry.term, digest: xxh3(entry.encodeRecord()))))
         guard let bytes = entry.payload.command else { return }
-        take(Topology.agreed(bytes, after: agreed), now: now, into: &effects)
+        noteAgreed(Topology.agreed(bytes, after: agreed), now: now, into: &effects)
     }
 
-    private mutating func take(_ topology: Topology?, now: Now, into effects: inout [Effect]) {
+    private mutating func noteAgreed(_ topology: Topology?, now: Now, into effects: inout [Effect])
+    {
         guard let topology else { return }
         agreed = topology
         tell(.received(topology), now: now, into: &effects)

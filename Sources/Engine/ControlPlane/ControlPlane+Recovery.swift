@@ -118,7 +118,7 @@ extension ControlPlane {
         effects.append(.send(node, .surveyed(id, survey)))
     }
 
-    mutating func take(
+    mutating func noteSurvey(
         _ survey: LogSurvey, _ id: ProposalID, from node: NodeNumber, now: Now,
         into effects: inout [Effect]
     ) {

@@ -199,7 +199,7 @@ public struct ControlPlane: Sendable {
         case .survey(let id, let lost):
             answer(survey: id, without: lost, to: node, now: now, into: &effects)
         case .surveyed(let id, let survey):
-            take(survey, id, from: node, now: now, into: &effects)
+            noteSurvey(survey, id, from: node, now: now, into: &effects)
         case .joinRequest, .detector, .addresses, .clock: break
         case .consensus(let message):
             agree(.received(message, from: node), now: now, into: &effects)

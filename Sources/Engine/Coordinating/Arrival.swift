@@ -57,3 +57,26 @@ extension Arrival {
         request.operation.kind != .read && request.origin.hasSource(of: later.origin)
     }
 }
+
+/// Empty lists that reads have left, for those to come: to allocate and free one is a twentieth of
+/// what a read costs.
+struct ArrivalLists: Sendable {
+    private static let countMax = 1024
+    private static let capacityMax = 4
+
+    private var spare: [[Arrival]] = []
+
+    /// A list of one.
+    mutating func make(_ arrival: consuming Arrival) -> [Arrival] {
+        var list = spare.popLast() ?? []
+        list.append(arrival)
+        return list
+    }
+
+    mutating func giveBack(_ list: consuming [Arrival]) {
+        guard list.isEmpty, list.capacity <= Self.capacityMax, spare.count < Self.countMax else {
+            return
+        }
+        spare.append(list)
+    }
+}

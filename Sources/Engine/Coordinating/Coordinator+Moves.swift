@@ -3,6 +3,12 @@ internal import Placement
 
 /// What moving partitions asks of requests that are under way.
 extension Coordinator {
+    /// Those of all reads and writes that somebody waits for.
+    var replicaSets: [ReplicaSet] {
+        reads.flights.filter { !$0.isDetached }.map(\.replicas)
+            + writes.flights.ids.compactMap { writes.flights[$0]?.replicas }
+    }
+
     /// The epoch of the earliest topology by which anything is under way; .max where nothing is.
     /// Looks at all.
     var oldestEpoch: UInt64 {

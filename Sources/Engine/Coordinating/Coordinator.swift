@@ -20,6 +20,7 @@ struct Coordinator: Sendable {
     var objects: ObjectStore
     private(set) var reads = ReadCoordinator()
     private(set) var writes = WriteCoordinator()
+    private var lists = ArrivalLists()
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
         objects = ObjectStore(settings, partitioning)
@@ -64,19 +65,18 @@ struct Coordinator: Sendable {
             writes.wait(arrival, for: objects.cache[slot].overwriter, &scope)
         } else if needsRead {
             if scope.batches.hasStores, follow(arrival, slot: slot, &scope) { return }
-            startRead([consume arrival], [], slot: slot, replicas, &scope)
+            startRead(lists.make(consume arrival), [], slot: slot, replicas, &scope)
         } else {
             act(arrival, slot: slot, replicas, &scope)
         }
     }
 
     private mutating func startRead(
-        _ served: [Arrival], _ waiting: [Arrival], slot: Int, _ replicas: ReplicaSet,
-        _ scope: inout Scope
+        _ served: consuming [Arrival], _ waiting: consuming [Arrival], slot: Int,
+        _ replicas: ReplicaSet, _ scope: inout Scope
     ) {
         guard !scope.isFull else {
-            for arrival in served { scope.turnAway(arrival.request) }
-            for arrival in waiting { scope.turnAway(arrival.request) }
+            for arrival in served + waiting { scope.turnAway(arrival.request) }
             return
         }
         var end = reads.start(served, waiting, slot: slot, replicas, &objects, &scope)
@@ -105,10 +105,10 @@ struct Coordinator: Sendable {
 
     /// Answers the command, or makes its write and replicates it.
     private mutating func perform(
-        _ evaluation: Evaluation, _ arrival: Arrival, slot: Int, _ replicas: ReplicaSet,
+        _ evaluation: consuming Evaluation, _ arrival: Arrival, slot: Int, _ replicas: ReplicaSet,
         _ scope: inout Scope
     ) {
-        switch evaluation {
+        switch consume evaluation {
         case .reply(let reply, let isFound):
             answer(arrival.request, reply, isFound: isFound, slot: slot, &scope)
         case .write(let reply, let mutation):
@@ -249,8 +249,7 @@ struct Coordinator: Sendable {
         of flight: inout ReadFlight, _ scope: inout Scope
     ) -> [Arrival] {
         let shown = flight.shown
-        var served = flight.served
-        flight.served = []
+        var served = exchange(&flight.served, with: [])
         var rest: [Arrival] = []
         // From the back, since the last is moved out of the list and not copied.
         if served.count > 1 { served.reverse() }
@@ -269,6 +268,7 @@ struct Coordinator: Sendable {
             }
             perform(evaluation, arrival, slot: flight.slot, flight.replicas, &scope)
         }
+        lists.giveBack(consume served)
         return rest
     }
 
@@ -391,7 +391,7 @@ struct Coordinator: Sendable {
         case failed
     }
 
-    mutating func take(
+    mutating func noteAnswer(
         _ answer: ReadAnswer, of id: UInt64, by node: NodeNumber, _ scope: inout Scope
     ) {
         var end =

@@ -8,7 +8,7 @@ enum FlightKind: UInt64, Sendable {
     case handoff = 3
 
     /// The kind of the flight that `id` names; nil for numbers that name none.
-    init?(of id: UInt64) { self.init(rawValue: id >> 32 & 3) }
+    init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
 }
 
 /// What a `FlightTable` holds.
@@ -24,25 +24,26 @@ extension InFlight {
 
 /// What is under way at a coordinator, of one kind, by a number that is never used twice.
 ///
-///     uses of the place (30 bits) | kind (2) | place in the table (32)
+///     uses of the place (28 bits) | kind (4) | place in the table (32)
 ///
 /// The uses make an answer that comes late find nothing instead of somebody else's request.
 /// Confined to its shard.
 struct FlightTable<Flight: InFlight>: Sendable {
-    private struct Place {
+    private struct Row {
         var uses: UInt64 = 0
         var flight: Flight?
     }
 
-    private static var usesMax: UInt64 { 1 << 30 - 1 }
+    private static var usesMax: UInt64 { 1 << 28 - 1 }
 
     private let kind: FlightKind
-    private var places: [Place] = []
+    private var places: [Row] = []
     private var free: [UInt32] = []
     private(set) var count = 0
 
     init(_ kind: FlightKind) { self.kind = kind }
 
+    @inline(__always)
     mutating func insert(_ flight: consuming Flight) -> UInt64 {
         count += 1
         let index: Int
@@ -50,12 +51,12 @@ struct FlightTable<Flight: InFlight>: Sendable {
             index = Int(reused)
         } else {
             index = places.count
-            places.append(Place())
+            places.append(Row())
         }
         // Zero is no number: messages that want no answer carry it.
         let uses = places[index].uses
         places[index].uses = uses == Self.usesMax ? 1 : uses + 1
-        places[index].flight = flight
+        places[index].flight = consume flight
         return id(of: index)
     }
 
@@ -81,6 +82,7 @@ struct FlightTable<Flight: InFlight>: Sendable {
         return places[Int(UInt32(truncatingIfNeeded: id))].flight?.update(body)
     }
 
+    @inline(__always)
     mutating func remove(_ id: UInt64) -> Flight? {
         guard holds(id) else { return nil }
         let index = Int(UInt32(truncatingIfNeeded: id))
@@ -100,6 +102,6 @@ struct FlightTable<Flight: InFlight>: Sendable {
     }
 
     private func id(of index: Int) -> UInt64 {
-        places[index].uses << 34 | kind.rawValue << 32 | UInt64(index)
+        places[index].uses << 36 | kind.rawValue << 32 | UInt64(index)
     }
 }

@@ -84,7 +84,7 @@ struct ForwardCoordinator: Sendable {
             ForwardFlight(
                 arrival: Arrival(request: request, atNs: scope.now.monotonicNs),
                 order: begunCount))
-        let entry: ForwardLanes.Entry =
+        let entry: ForwardLanes.Decision =
             scope.bug == .forwardsOutOfOrder
             ? .handOver : lanes.enter(id, name, pass: scope.pass)
         switch entry {

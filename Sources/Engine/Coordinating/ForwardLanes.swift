@@ -54,7 +54,7 @@ struct ForwardLanes: Sendable {
     }
 
     /// What is to be done with a command that has come.
-    enum Entry { case handOver, join, wait }
+    enum Decision { case handOver, join, wait }
 
     /// What is to be done when one has ended.
     enum Departure: Equatable {
@@ -91,13 +91,13 @@ struct ForwardLanes: Sendable {
     }
 
     /// A command has come; it counts as handed over at once unless it has to wait.
-    mutating func enter(_ id: UInt64, _ name: Name, pass: UInt64) -> Entry {
+    mutating func enter(_ id: UInt64, _ name: Name, pass: UInt64) -> Decision {
         Self.enter(id, &lanes[name], pass: pass)
     }
 
     private static func enter(
         _ id: UInt64, _ lane: inout ForwardLane?, pass: UInt64
-    ) -> Entry {
+    ) -> Decision {
         guard let isOpen = lane?.isOpen(in: pass) else {
             var first = ForwardLane(pass: pass)
             first.sent.append(id)

@@ -22,7 +22,7 @@ struct ForwardsTaken: Sendable {
 
     /// Whether the command is new. What lies further back than is remembered counts as taken: its
     /// sender waits in vain, and that is safe.
-    mutating func take(_ sequence: UInt64, _ link: LinkID, nowNs: UInt64) -> Bool {
+    mutating func insert(_ sequence: UInt64, _ link: LinkID, nowNs: UInt64) -> Bool {
         let index = pasts.firstIndex { $0.link == link } ?? add(link, nowNs: nowNs)
         pasts[index].atNs = nowNs
         let last = pasts[index].last

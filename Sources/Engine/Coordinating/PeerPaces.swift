@@ -61,8 +61,9 @@ struct PeerPaces: Sendable {
         for place in 0..<count where place != replicas.own {
             let node = replicas.nodes[place]
             guard scope.routing.canReach(node) else { continue }
-            let pace = paces[Int(node.rawValue)]
-            let cost = doesFade ? pace.fadingCost(nowNs: nowNs) : pace.cost(nowNs: nowNs)
+            let index = Int(node.rawValue)
+            let cost =
+                doesFade ? paces[index].fadingCost(nowNs: nowNs) : paces[index].cost(nowNs: nowNs)
             costs[place] =
                 (scope.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
         }

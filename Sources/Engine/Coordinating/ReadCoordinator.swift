@@ -49,6 +49,8 @@ struct ReadCoordinator: Sendable {
 
     func flight(_ id: UInt64) -> ReadFlight? { table.flights[id] }
 
+    var flights: [ReadFlight] { table.flights.ids.compactMap(flight) }
+
     /// See `Coordinator.oldestEpoch`. Those that serve nobody any more do no harm.
     var oldestEpoch: UInt64 {
         table.flights.least { $0.isDetached ? .max : $0.replicas.view.epoch }
@@ -72,8 +74,8 @@ struct ReadCoordinator: Sendable {
     /// Asks as many replicas as the first of `served` needs besides the copy in `slot`, which stays
     /// pinned until the end is carried out.
     mutating func start(
-        _ served: [Arrival], _ waiting: [Arrival], slot: Int, _ replicas: ReplicaSet,
-        _ objects: inout ObjectStore, _ scope: inout Scope
+        _ served: consuming [Arrival], _ waiting: consuming [Arrival], slot: Int,
+        _ replicas: ReplicaSet, _ objects: inout ObjectStore, _ scope: inout Scope
     ) -> End? {
         let (nowNs, bounded) = (
             scope.now.monotonicNs, served[0].request.consistency.bounded(by: replicas.primaries)
@@ -576,6 +578,7 @@ struct ReadCoordinator: Sendable {
 
     // MARK: The end
 
+    @inline(__always)
     private mutating func finish(
         _ id: UInt64, isHeld: Bool, _ objects: inout ObjectStore, _ scope: inout Scope
     ) -> End? {

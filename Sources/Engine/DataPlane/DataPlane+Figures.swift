@@ -1,6 +1,7 @@
 public import Essentials
 public import Membership
 package import Objects
+internal import PeerProtocol
 package import Placement
 package import Records
 
@@ -55,10 +56,7 @@ extension DataPlane {
         _modify { yield &intake.admission }
     }
 
-    /// The last time from which on a command that was taken is too old to be begun: none is after.
-    public var latestBeginNs: UInt64 { intake.latestBeginNs }
-
-    /// Whether that is to come. See `readNextWakeNs` for why it may change what it looks at.
+    /// Whether a command was taken that may yet become too old to be begun.
     public mutating func isAwaitingBegin(atNs nowNs: UInt64) -> Bool {
         intake.latestBeginNs > nowNs
     }
@@ -74,51 +72,17 @@ extension DataPlane {
         keeper.accounts.targets.map { keeper.figures(of: $0, deliverer.delivery(to: $0)) }
     }
 
-    /// How far each partition is known to be what another replica holds: for admins.
-    public var repairPairs: [RepairPair] {
-        exchanges.shown(keeper, intake.coordinator.objects, scope)
+    /// How far replicas are known to be the same. Copies much: not for every pass.
+    public var healing: HealingStatus {
+        HealingStatus(healer: healer, keeper: keeper, coordinator: intake.coordinator, scope: scope)
     }
-
-    /// The same by nodes.
-    public var repairFigures: [RepairFigures] { RepairFigures.sum(repairPairs) }
 
     /// Partitions of which this node has lost something, and not got it back yet: see `Gaps`.
     public var gapCount: Int { scope.routing.gaps.count }
 
-    package func hasGap(_ partition: PartitionID) -> Bool {
-        scope.routing.gaps.contains(partition)
-    }
-
-    /// Whether the node has said that it compares trees as this one does.
-    public func comparesTrees(with node: NodeNumber) -> Bool { exchanges.partners[node] != nil }
-
-    /// Whether each other replica of this shard's partitions was found to hold the same since then,
-    /// by this node's monotonic clock.
-    package func hasCompared(sinceNs: UInt64) -> Bool {
-        exchanges.hasCompared(sinceNs: sinceNs)
-    }
-
-    /// What is left of deleted keys, and who holds it back: for admins.
-    public var purgeFigures: PurgeFigures {
-        var figures = PurgeFigures()
-        figures.tombstones = intake.coordinator.objects.trees.tombstoneCount
-        for (_, obstacle) in purges.heldBack { figures.add(obstacle.node, obstacle.reason) }
-        return figures
-    }
-
-    /// Which partitions keep their tombstones, and why.
-    package var heldBack: [String] {
-        purges.heldBack.map { "partition \($0.partition): node \($0.by.node) \($0.by.reason)" }
-    }
-
-    /// Those of which that is not so.
-    package func uncompared(sinceNs: UInt64) -> [String] {
-        exchanges.uncompared(sinceNs: sinceNs)
-    }
-
     /// What this shard tells whoever leads the members of partitions on their way.
     public var moveProgress: MoveProgress {
-        exchanges.progress(intake.coordinator, keeper, scope)
+        healer.exchanges.progress(intake.coordinator, keeper, scope)
     }
 
     /// Whether stores wait for `closeBatch`.
@@ -129,9 +93,7 @@ extension DataPlane {
     /// work that may then go on; .max for never. To be asked at the end of a pass: requests that
     /// are answered in time cost no timer.
     public var nextWakeNs: UInt64 {
-        min(
-            intake.wakeNs, receiver.wakeNs, deliverer.wakeNs, exchanges.wakeNs, offers.wakeNs,
-            purges.wakeNs, purger.wakeNs, treesWakeNs)
+        min(min(intake.wakeNs, healer.wakeNs), min(receiver.wakeNs, deliverer.wakeNs))
     }
 
     /// The same. Mutating, as the one below, so that the data plane is read where it is: for one
@@ -146,6 +108,11 @@ extension DataPlane {
     /// The object of a key if it is in memory; nil if storage has the newest. Counts as a use.
     package mutating func cached(_ key: ObjectKey) -> Object? {
         intake.coordinator.objects.look(for: key).map { intake.coordinator.objects.copy(slot: $0) }
+    }
+
+    /// The partitions of the requests under way, each with the epoch of its replica set.
+    package var flights: [(partition: PartitionID, epoch: UInt64)] {
+        intake.coordinator.replicaSets.map { ($0.partition, $0.view.epoch) }
     }
 
     /// Whether a write with this number repairs a replica that a read has found behind.

@@ -6,22 +6,6 @@ internal import RESP
 public import Records
 
 /// What waits until its key's object is in memory, and what comes of it.
-///
-/// A request carries what is left of its sender's patience, and a replica counts it from the
-/// request's arrival. What comes to its turn later is dropped and answered with `late`, which to
-/// the coordinator is one more replica that has not done it. That saves the work where it is
-/// scarce: a replica behind its disk would else serve only requests that have timed out already.
-///
-/// A late write is applied all the same when its object is in memory, since the costly part is
-/// done then and the replicas are equal sooner. Otherwise it is dropped as a whole, and safely: its
-/// coordinator has counted this replica as failed, so the write is there as a hint, or comes by a
-/// repair.
-///
-/// Hints are wanted however late they come, so they carry no patience. A coordinator that gives up
-/// on a fallback keeps the hint itself, but one that the fallback has taken meanwhile is a second
-/// copy, and brings its target the write even if the coordinator does not come back. A chunk that
-/// is handed over late is merged all the same: its holder offers it again, and then has less to
-/// offer.
 extension DataPlane {
     /// Whether anybody still waits for what is read.
     public mutating func readAwaits(_ token: ReadToken) -> Bool {
@@ -46,8 +30,7 @@ extension DataPlane {
         }
         switch intake.coordinator.objects.finishLoad(token.number, outcome, &scope) {
         case .ready(let slot, let waiting):
-            // Large records, which wait for each other, say nothing about how long a small one
-            // takes.
+            // Large records wait for each other, and say nothing of how long a small one takes.
             if outcome.size < scope.work.bounds.workMin { intake.noteLoad(waiting, scope.now) }
             serve(waiting, slot: slot)
             intake.coordinator.objects.unpin(slot)
@@ -111,9 +94,7 @@ extension DataPlane {
         case .request(var request):
             request.consistency.timeoutMs = scope.patienceMs(until: waiter.deadlineNs)
             intake.begin(request, hasWaited: true, &keeper, &scope)
-        case .check, .write, .describe, .expiry, .restoration, .handoff, .tombstone,
-            .past,
-            .cover:
+        case .check, .write, .describe, .expiry, .restoration, .handoff, .tombstone, .past, .cover:
             serve(waiter.event, slot: slot)
         }
     }
@@ -130,14 +111,16 @@ extension DataPlane {
             scope.pacer.notePeerRequest()
             intake.coordinator.objects.compare(fingerprint, id, slot: slot, link: link, &scope)
         case .request(let request): intake.begin(request, &keeper, &scope)
-        case .describe(let id): describeOwn(id, slot: slot)
+        case .describe(let id):
+            let own = intake.coordinator.objects.copy(slot: slot)
+            inquiries.note(id, scope.routing.node, own.isUnknown ? .none : .object(own), &scope)
         case .expiry: intake.coordinator.objects.expire(slot: slot, &scope)
         // Whoever has read it meanwhile has had it back.
         case .restoration: break
-        case .handoff(let arrival): receiver.goOn(arrival, &intake.coordinator.objects, &scope)
+        case .handoff(let chunk): receiver.goOn(chunk, &intake.coordinator.objects, &scope)
         case .tombstone(let task):
-            purger.goOn(task, &intake.coordinator.objects, &scope)
-        case .past(let id): pastKeys.goOn(id, &intake.coordinator.objects, &scope)
+            healer.goOn(purging: task, &intake.coordinator.objects, &scope)
+        case .past(let id): healer.goOn(settling: id, &intake.coordinator.objects, &scope)
         case .cover(let covering): intake.coordinator.goOn(covering, slot: slot, &scope)
         }
     }
@@ -161,9 +144,9 @@ extension DataPlane {
             scope.effects.append(.answer(link, .refused(id: id, refusal), after: .none))
         case .describe(let id):
             inquiries.note(id, scope.routing.node, .unknown(.refused(refusal)), &scope)
-        case .handoff(let arrival): receiver.interrupt(arrival, refusal, &scope)
-        case .tombstone(let task): purger.interrupt(task)
-        case .past(let id): pastKeys.end(id, isDone: refusal == .unreadable, &scope)
+        case .handoff(let chunk): receiver.interrupt(chunk, refusal, &scope)
+        case .tombstone(let task): healer.interrupt(purging: task)
+        case .past(let id): healer.interrupt(settling: id, refusal, &scope)
         case .cover(let covering): scope.fail(covering)
         case .expiry, .restoration: break
         }
@@ -171,12 +154,12 @@ extension DataPlane {
 
     // MARK: What nobody waits for
 
-    /// The sweeper found a payload past its deadline.
-    mutating func expire(_ key: ObjectKey) {
+    /// Serves an event that no client has asked for, as soon as its key's object is in memory.
+    mutating func serve(_ event: ParkedEvents.Event, on key: ObjectKey) {
         guard let slot = intake.coordinator.objects.look(for: key) else {
-            return park(.expiry, for: key)
+            return park(event, for: key)
         }
-        intake.coordinator.objects.expire(slot: slot, &scope)
+        serve(event, slot: slot)
     }
 
     /// An admin asks what the replicas hold. Nothing is merged or repaired for that: looking at
@@ -185,19 +168,8 @@ extension DataPlane {
         guard let id = inquiries.begin(key, token: token, timeoutMs: timeoutMs, &scope) else {
             return
         }
-        keeper.take(.tell(nil, id: id), key, &scope)
-        guard scope.routing.replicas(of: key).isStoredHere else { return }
-        if let slot = intake.coordinator.objects.look(for: key) {
-            describeOwn(id, slot: slot)
-        } else {
-            park(.describe(id: id), for: key)
-        }
-    }
-
-    private mutating func describeOwn(_ id: UInt64, slot: Int) {
-        let object = intake.coordinator.objects.copy(slot: slot)
-        inquiries.note(
-            id, scope.routing.node, object.isUnknown ? .none : .object(object), &scope)
+        keeper.carryOut(.tell(nil, id: id), key, &scope)
+        if scope.routing.replicas(of: key).isStoredHere { serve(.describe(id: id), on: key) }
     }
 
     // MARK: Records that cannot be read
@@ -246,13 +218,5 @@ extension DataPlane {
             }
             scope.answerUnread(request, object, answered: answered)
         }
-    }
-}
-
-extension ReadOutcome {
-    /// Bytes of the first record that was found.
-    fileprivate var size: Int {
-        guard case .values(let values) = self else { return 0 }
-        return (values.first ?? nil)?.count ?? 0
     }
 }

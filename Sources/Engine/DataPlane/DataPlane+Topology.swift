@@ -1,4 +1,3 @@
-internal import Causality
 internal import Essentials
 internal import Membership
 internal import PeerProtocol
@@ -17,15 +16,18 @@ extension DataPlane {
         guard topology.epoch > scope.routing.epoch, intake.suspension == nil else { return }
         let change = scope.routing.adopt(topology, givesEarly: scope.bug == .dropsWhileRead)
         if change.isMove { intake.noteOtherCoordinators() }
-        closeGaps(of: scope.routing.gaps.partitions)
+        healer.closeGaps(of: scope.routing.gaps.partitions, &scope)
         if !change.isEmpty {
             let interrupted = interrupt(change)
-            if change.isFlush { dropFlushed() }
+            if change.isFlush {
+                intake.coordinator.objects.dropFlushed(&scope)
+                keeper.dropAll(&scope)
+            }
             intake.coordinator.objects.leave(change.given, &scope)
             intake.resume(interrupted, &keeper, &scope)
         }
-        intake.coordinator.objects.take(change.taken, &scope)
-        exchanges.follow(&scope)
+        intake.coordinator.objects.gain(change.taken, &scope)
+        healer.follow(change, &scope)
         for one in early.take() {
             receive(
                 one.late(nowNs: scope.now.monotonicNs), from: one.node, link: one.link, one.header)
@@ -70,32 +72,10 @@ extension DataPlane {
             case .request(let request): return [Arrival(request: request, atNs: waiter.sinceNs)]
             case .cover(let covering):
                 return intake.coordinator.writes.undo(covering.flight, isDropped: isFlush, &scope)
-            case .write, .check, .describe, .expiry, .restoration, .handoff, .tombstone,
-                .past:
+            case .write, .check, .describe, .expiry, .restoration, .handoff, .tombstone, .past:
                 turnAway(waiter.event, ClientError.abandoned, .epoch)
                 return []
             }
         }
-    }
-
-    /// The cluster was flushed: what this shard holds goes, in one batch.
-    private mutating func dropFlushed() {
-        let flushStamp = scope.routing.flushStamp
-        scope.dots.pass(flushStamp)
-        intake.coordinator.objects.dropAll(&scope)
-        // Past all epochs that were given out: a flush by a wrong clock does not move them.
-        let usedMs = min(flushStamp.wallMs, max(scope.dots.epochCeilingMs, 1) - 1)
-        scope.dots.moveHorizon(
-            pastEpochMs: usedMs, hasForgotten: false, scope.now, into: &scope.effects)
-        scope.batches.noteStore()
-        let (partitioning, settings) = (scope.routing.partitioning, scope.settings)
-        for partition in partitioning.all
-        where partition.index % settings.shards == settings.shard {
-            scope.effects.append(.write(RecordKey.deletion(of: partition, partitioning)))
-        }
-        let mark = FlushMark(
-            shard: settings.shard, shards: settings.shards, stamp: flushStamp.rawValue)
-        scope.effects.append(.write(.put(.meta, key: mark.key, value: mark.value)))
-        keeper.dropAll(&scope)
     }
 }

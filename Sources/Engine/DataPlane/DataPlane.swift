@@ -1,4 +1,3 @@
-internal import AntiEntropy
 public import Essentials
 public import Membership
 internal import Placement
@@ -25,10 +24,6 @@ public import Records
 public struct DataPlane: Sendable {
     /// How often `ticked` is due, in ms: the grain of time-outs.
     public static let tickMs: UInt64 = 10
-    /// Bytes of the records of writes under way at once, with the same answer past it.
-    static let writeBytesMax = 256 << 20
-    /// Bytes of values among them: four of the largest.
-    static let parkedBytesMax = 64 << 20
 
     var scope: Scope
     var intake: Intake
@@ -36,16 +31,9 @@ public struct DataPlane: Sendable {
     var deliverer = HintDeliverer()
     var receiver = HintReceiver()
     var rescues = Rescues()
-    var pastKeys = PastKeys()
     var inquiries = KeyInquiries()
     var early = EarlyMessages()
-    var exchanges = Exchanges()
-    var offers = Offers()
-    var freshness = Freshness()
-    var purges = Purges()
-    var purger = PurgeParticipant()
-    /// When counting what is stored may go on.
-    private(set) var treesWakeNs = UInt64.max
+    var healer = Healer()
 
     public init(settings: ShardSettings, topology: Topology) {
         scope = Scope(settings, Routing(node: settings.node, topology))
@@ -64,7 +52,10 @@ public struct DataPlane: Sendable {
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
-        case .scanned(let token, let outcome): finishScan(token, outcome)
+        case .scanned(let token, let outcome) where token.family == .objects:
+            healer.finishScan(token.number, outcome, &intake.coordinator.objects, &scope)
+        case .scanned(let token, let outcome):
+            deliverer.finishScan(token.number, outcome, &keeper, &scope)
         case .written(let batch):
             scope.batches.noteWritten(batch)
             intake.coordinator.objects.noteWritten(batch)
@@ -74,12 +65,16 @@ public struct DataPlane: Sendable {
             settleStored()
         case .clockHeard(let node, let remoteNs, let atNs):
             intake.noteClock(node, remoteNs: remoteNs, atNs: atNs)
-        case .linkOpened(let node): openLink(to: node)
-        case .compareNow(let choice): exchanges.compareNow(choice, now.monotonicNs)
-        case .knowsTrees(let node, let shards): meet(node, shards)
+        case .linkOpened(let node):
+            scope.routing.setReachable(node, true)
+            intake.open(node, &scope)
+            hurry(to: node)
+        case .compareNow(let choice): healer.compareNow(choice, now.monotonicNs)
+        case .knowsTrees(let node, let shards):
+            healer.meet(node, shards, intake.coordinator.objects.trees, &scope)
         case .linkClosed(let node):
             scope.routing.setReachable(node, false)
-            exchanges.partners[node] = nil
+            healer.close(node)
             intake.close(node)
             giveUp(on: node)
         case .peerJudged(let node, let liveness):
@@ -96,52 +91,35 @@ public struct DataPlane: Sendable {
         case .writesHeld(let areHeld): intake.areWritesHeld = areHeld
         case .epochCeilingRaised(let ceilingMs): scope.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow): scope.isSpaceLow = isLow
-        case .diskJudged(let bytes):
-            if scope.work.noteDisk(storingMax: bytes) {
-                intake.noteDiskCaughtUp(nowNs: now.monotonicNs)
-            }
+        case .diskJudged(let bytes): intake.noteDisk(storingMax: bytes, &scope)
         case .clockJudged(let judgement): intake.judge(judgement, &scope)
         case .limitsChanged(let driftMsMax, let valueSizeMax):
-            scope.dots.limit(driftMsMax: driftMsMax)
-            (scope.settings.driftMsMax, scope.settings.valueSizeMax) = (driftMsMax, valueSizeMax)
+            scope.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
         case .descriptionWanted(let key, let token, let timeoutMs):
             describe(key, token: token, timeoutMs: timeoutMs)
-        case .expiryFound(let key): expire(key)
-        case .counted(let partition, let deadlines):
-            intake.coordinator.objects.recount(partition, deadlines, &scope)
-        case .hintsFound(let accounts): keeper.take(accounts, &scope)
-        case .treesFound(let trees): takeIn(trees)
-        case .gapsFound(let partitions): openGaps(partitions)
+        case .expiryFound(let key): serve(.expiry, on: key)
+        case .counted(let partition, let found):
+            intake.coordinator.objects.recount(partition, found, &scope)
+        case .hintsFound(let accounts): keeper.start(with: accounts, &scope)
+        case .treesFound(let trees): healer.start(with: trees, &intake.coordinator.objects, &scope)
+        case .gapsFound(let partitions): healer.openGaps(partitions, &scope)
+        case .damageFound(let partitions, let keys):
+            for partition in partitions { intake.coordinator.objects.trees.lookOver(partition) }
+            for key in keys { restore(key) }
         case .healingChanged(let periodNs, let scrubNs, let purgeRestNs):
-            exchanges.setPeriod(periodNs, &scope)
-            (scope.settings.scrubPeriodNs, scope.settings.purgeRestNs) = (scrubNs, purgeRestNs)
+            healer.configure(periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &scope)
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
-            scope.settings.hintBytesMax = bytesMax
-            scope.settings.hintAgeMsMax = ageMsMax
+            (scope.settings.hintBytesMax, scope.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
         case .ticked: tick()
         }
-        finishErrands()
+        if !scope.errands.isEmpty || intake.transactions.isDue { finishErrands() }
     }
 
     /// A batch is as safe now as some wait for.
     private mutating func settleStored() {
         intake.coordinator.settleOwnStores(&scope)
         keeper.answerStored(&scope)
-        purger.settle(&scope)
-    }
-
-    /// The node, which has so many loops, can be asked about trees.
-    private mutating func meet(_ node: NodeNumber, _ shards: Int) {
-        exchanges.partners[node] = max(shards, 1)
-        freshness.ask(node, intake.coordinator.objects.trees, &scope)
-    }
-
-    private mutating func takeIn(_ trees: [SumTree]) {
-        intake.coordinator.objects.take(trees)
-        for partition in scope.routing.partitioning.all {
-            intake.coordinator.objects.passCut(of: partition, &scope)
-        }
-        freshness.begin(intake.coordinator.objects.trees.inUse, &exchanges, &scope)
+        healer.settleStored(&scope)
     }
 
     // MARK: Time
@@ -160,14 +138,7 @@ public struct DataPlane: Sendable {
         keeper.retryLoads(&scope)
         receiver.tick(&intake.coordinator.objects, &scope)
         deliverer.tick(&keeper, &scope)
-        offers.tick(&scope)
-        exchanges.tick(keeper, offers, &intake.coordinator.objects, &scope)
-        freshness.tick(&exchanges, intake.coordinator.objects.trees, &scope)
-        purges.tick(
-            keeper, intake.coordinator.writes, &exchanges, &intake.coordinator.objects, &scope)
-        purger.tick(&intake.coordinator.objects, &scope)
-        treesWakeNs = .max
-        intake.coordinator.objects.trees.tick(&treesWakeNs, &scope)
+        healer.tick(keeper, &intake.coordinator, &scope)
         intake.goOnWithHeavyWork(&keeper, &scope)
         inquiries.tick(&scope)
         intake.coordinator.objects.sweepMemory(scope)
@@ -195,55 +166,19 @@ public struct DataPlane: Sendable {
 
     // MARK: Peers that come and go
 
-    private mutating func openLink(to node: NodeNumber) {
-        scope.routing.setReachable(node, true)
-        intake.open(node, &scope)
-        hurry(to: node)
-    }
-
     /// The node can be reached again: it may have missed something.
     private mutating func hurry(to node: NodeNumber) {
         deliverer.hurry(to: node)
-        exchanges.hurry(to: node, nil, scope.now.monotonicNs)
-    }
-
-    private mutating func finishScan(_ token: ReadToken, _ outcome: ScanOutcome) {
-        guard token.family == .objects else {
-            return deliverer.finishScan(token.number, outcome, &keeper, &scope)
-        }
-        _ =
-            exchanges.finishScan(token.number, outcome, &scope)
-            || offers.finishScan(token.number, outcome, &exchanges, &scope)
-            || purges.finishScan(
-                token.number, outcome, &purger, &intake.coordinator.objects, &scope)
-            || intake.coordinator.objects.trees.finishScan(token.number, outcome, &scope)
+        healer.hurry(to: node, scope.now.monotonicNs)
     }
 
     /// Nobody waits for answers of a node that cannot be reached any more.
     private mutating func giveUp(on node: NodeNumber) {
         intake.giveUp(on: node, &scope)
         deliverer.noteLost(node, &scope)
-        exchanges.noteLost(node, &scope)
-        purges.noteLost(node)
-        pastKeys.noteLost(node, &scope)
+        healer.noteLost(node, &scope)
         inquiries.noteLost(node, &scope)
         for rescue in rescues.noteLost(node) { finish(rescue) }
-    }
-
-    private mutating func openGaps(_ partitions: [PartitionID]) {
-        scope.routing.open(partitions)
-        exchanges.fill(partitions, scope.now.monotonicNs)
-        freshness.begin(partitions, &exchanges, &scope)
-        closeGaps(of: partitions)
-    }
-
-    /// What this node had lost of some of these partitions may be there again.
-    mutating func closeGaps(of partitions: [PartitionID]) {
-        for partition in partitions where scope.routing.closeGap(of: partition) {
-            scope.batches.noteStore()
-            scope.effects.append(.write(.delete(.meta, key: NodeFactKey.gap(partition))))
-            freshness.end(partition, &exchanges, &scope)
-        }
     }
 
     // MARK: Errands
@@ -264,14 +199,14 @@ public struct DataPlane: Sendable {
 
     private mutating func carryOut(_ errand: Errand) {
         switch errand {
-        case .hint(let task, let key): keeper.take(task, key, &scope)
+        case .hint(let task, let key): keeper.carryOut(task, key, &scope)
         case .ownHintStored(let id, let isDurable):
             intake.coordinator.noteWritten(id, by: scope.routing.node, isDurable: isDurable, &scope)
         case .ownHintRefused(let id):
             intake.coordinator.failWrite(id, scope.routing.node, &scope)
         case .takeOwnHints(let id, let entries):
-            receiver.take(id, entries, link: nil, &intake.coordinator.objects, &scope)
-        case .ownHintsAnswered(let answer): take(answer, from: scope.routing.node)
+            receiver.receive(id, entries, link: nil, &intake.coordinator.objects, &scope)
+        case .ownHintsAnswered(let answer): noteAnswer(answer, from: scope.routing.node)
         case .hintsKnown(let key, let token): goOnAsStandIn(key, token: token)
         case .hintsUnknown(let key, let token, let refusal):
             let waiting = intake.coordinator.objects.takeWaiting(forHintsOf: key, token: token)
@@ -281,25 +216,9 @@ public struct DataPlane: Sendable {
             }
         case .hintsTold(let id, let kept):
             inquiries.note(id, scope.routing.node, hints: kept, &scope)
-        case .caughtUp(let partition, let cutMs):
-            intake.coordinator.objects.moveCut(of: partition, to: cutMs, &scope)
-            freshness.end(partition, &exchanges, &scope)
-        case .settlePast(let keys, let lead, let exchange):
-            pastKeys.begin(keys, lead, exchange: exchange, &scope)
-        case .pastSettled(let exchange, let isWhole):
-            exchanges.noteSettled(
-                exchange, isWhole: isWhole, &intake.coordinator.objects, &scope)
-        case .purgeAnswered(let id, let refused): notePurge(id, refused, by: scope.routing.node)
-        case .suspectTree(let partition):
-            intake.coordinator.objects.trees.suspect(partition, scope)
-        case .readAnew(let partition): intake.coordinator.objects.readAnew(partition, scope)
+        case .healing(let errand):
+            healer.carryOut(errand, &keeper, &intake.coordinator.objects, &scope)
         case .restore(let key): restore(key)
-        case .compareSoon(let node, let partition):
-            exchanges.hurry(to: node, partition, scope.now.monotonicNs)
-        case .foundEqual(let node, let partition):
-            keeper.noteEqual(node, partition, &scope)
-            scope.routing.noteEqual(node, partition)
-            closeGaps(of: [partition])
         case .begin(let request): intake.begin(request, &keeper, &scope)
         case .admit(let request): intake.admit(request, &keeper, &scope)
         case .putBack(let arrivals): intake.putBack(arrivals, &scope)

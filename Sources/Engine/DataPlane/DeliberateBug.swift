@@ -1,3 +1,4 @@
+internal import AntiEntropy
 internal import Causality
 internal import Commands
 internal import Objects
@@ -153,8 +154,9 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     /// Of two effects that have waited for a batch the second leaves first.
     case leavesOutOfTurn
     /// A request goes on with the replicas that it began with, though others hold its key now.
-    /// Found by `PartitionChangeTests`: in runs nothing moves while there is data.
     case keepsOldReplicas
+    /// A replica takes what was sent before its partition came to the stage that it is at.
+    case takesOldStage
     /// What is merged changes no tree.
     case treesMissMerges
     /// What is merged changes its tree twice.
@@ -202,6 +204,12 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case dropsWhileRead
     /// It keeps what it has given up.
     case keepsWhatIsGiven
+    /// Whatever a replica holds is taken for something that differs, and is sent again.
+    case repairsTheSame
+    /// Members that are gone leave contexts with their values.
+    case retiresLiveActors
+    /// What is merged changes no count of keys.
+    case countsMissMerges
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.
@@ -223,6 +231,11 @@ extension DeliberateBug {
     func timesCounted(isMerged: Bool) -> Int {
         guard self != .none, isMerged else { return 1 }
         return self == .treesMissMerges ? 0 : self == .treesCountTwice ? 2 : 1
+    }
+
+    /// Whether a part of a tree, of which this is held here, is taken for one that differs.
+    func differs(_ differs: Bool, _ own: @autoclosure () -> KeySum) -> Bool {
+        self == .repairsTheSame && own().count > 0 || differs && self != .comparesNothing
     }
 
     /// What a DPUT covers that says to have seen `seen` of `object`.

@@ -20,6 +20,23 @@ enum Errand: Sendable {
     /// be.
     case hintsKnown(ObjectKey, token: UInt64)
     case hintsUnknown(ObjectKey, token: UInt64, PeerMessage.Refusal)
+    case healing(HealingErrand)
+    /// The key's record is damaged on the disk.
+    case restore(ObjectKey)
+    /// This node's own answer to an admin's question.
+    case hintsTold(question: UInt64, [KeptHint])
+    /// A command that nobody else coordinates.
+    case begin(Request)
+    /// The same, which was not let in before.
+    case admit(Request)
+    /// Commands that had their turn, and have to wait for another: before all that came later.
+    case putBack([Arrival])
+    /// A part of the transaction on a slot is done.
+    case partAnswered(slot: UInt16, number: UInt32, Reply, after: Hold)
+}
+
+/// What is left to the `Healer`.
+enum HealingErrand: Sendable {
     /// The node has missed something of a partition, or may have; or holds all that this one does.
     case compareSoon(NodeNumber, PartitionID)
     case foundEqual(NodeNumber, PartitionID)
@@ -35,16 +52,8 @@ enum Errand: Sendable {
     case suspectTree(PartitionID)
     /// The disk has less of the partition than its tree had.
     case readAnew(PartitionID)
-    /// The key's record is damaged on the disk.
-    case restore(ObjectKey)
-    /// This node's own answer to an admin's question.
-    case hintsTold(question: UInt64, [KeptHint])
-    /// A command that nobody else coordinates.
-    case begin(Request)
-    /// The same, which was not let in before.
-    case admit(Request)
-    /// Commands that had their turn, and have to wait for another: before all that came later.
-    case putBack([Arrival])
-    /// A part of the transaction on a slot is done.
-    case partAnswered(slot: UInt16, number: UInt32, Reply, after: Hold)
+    /// All records of the partition were read, since the disk has damaged some.
+    case lookedOver(PartitionID)
+    /// Contexts of the partition speak of members that are gone.
+    case departedFound(PartitionID)
 }

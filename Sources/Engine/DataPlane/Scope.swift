@@ -1,6 +1,7 @@
 internal import Commands
 internal import Essentials
 internal import PeerProtocol
+internal import Placement
 internal import RESP
 internal import Records
 
@@ -49,6 +50,16 @@ struct Scope: Sendable {
     /// one value may still be as large.
     var siblingBytesMax: Int { max(32 << 20, settings.valueSizeMax) }
 
+    /// An admin has set other limits.
+    mutating func limit(driftMsMax: UInt64, valueSizeMax: Int) {
+        dots.limit(driftMsMax: driftMsMax)
+        (settings.driftMsMax, settings.valueSizeMax) = (driftMsMax, valueSizeMax)
+    }
+
+    func isOfThisShard(_ partition: PartitionID) -> Bool {
+        partition.index % settings.shards == settings.shard
+    }
+
     // MARK: Time
 
     /// What is left until `deadlineNs`, for a request to a peer; at least 1 ms.
@@ -70,9 +81,9 @@ struct Scope: Sendable {
     // MARK: Clients
 
     mutating func respond(
-        to origin: Request.Origin, _ reply: Reply, after hold: Hold = .none
+        to origin: Request.Origin, _ reply: consuming Reply, after hold: Hold = .none
     ) {
-        let reply = remade.isEmpty ? reply : onceMore(reply, to: origin)
+        if !remade.isEmpty { reply = onceMore(reply, to: origin) }
         switch origin {
         case .client(let number): effects.append(.reply(number, reply, after: hold))
         case .peer(let link, let id):
@@ -134,6 +145,7 @@ struct Scope: Sendable {
     /// Whether a request with this header may be served: see `Routing.accepts`.
     mutating func accepts(_ header: PeerFrameHeader, about key: ObjectKey) -> Bool {
         routing.accepts(header, about: routing.partition(of: key)) || bug == .ignoresEpochFence
+            || bug == .takesOldStage && header.epoch < routing.epoch
     }
 
     mutating func refuse(_ id: UInt64, _ refusal: PeerMessage.Refusal, _ link: LinkID) {
@@ -165,6 +177,12 @@ struct Scope: Sendable {
         after hold: Hold = .none
     ) {
         effects.append(.send(node, message, by: replicas.view, after: hold))
+    }
+
+    /// `node` does not do what it was asked.
+    mutating func noteRefusal(_ refusal: PeerMessage.Refusal, by node: NodeNumber) {
+        counters.refusals += 1
+        if refusal == .leaving { routing.setReachable(node, false) }
     }
 
     /// `node` has not answered a request in its time.

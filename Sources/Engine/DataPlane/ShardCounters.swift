@@ -70,6 +70,8 @@ public struct ShardCounters: Sendable, Equatable {
     public var bytesRepaired: UInt64 = 0
     /// Tombstones that all replicas had, and have deleted.
     public var tombstonesPurged: UInt64 = 0
+    /// Actors of members that are gone, which contexts have lost by the same proof.
+    public var actorsRetired: UInt64 = 0
     /// Trees that were made by counting what is stored.
     public var treesCounted: UInt64 = 0
     /// Leaves that were not what is stored, by what the disk has lost or changed.

@@ -28,7 +28,7 @@ public enum ShardEvent: Sendable {
     case linkClosed(NodeNumber)
     /// The failure detector has another opinion of the node.
     case peerJudged(NodeNumber, Liveness)
-    case topologyAdopted(Topology)
+    indirect case topologyAdopted(Topology)
     /// This node must not serve, whatever its topology says; clients are told why.
     case suspended(String)
     /// Dots of this node up to this epoch may be forgotten: none of them is continued.
@@ -52,15 +52,18 @@ public enum ShardEvent: Sendable {
     case descriptionWanted(ObjectKey, token: UInt64, timeoutMs: UInt64)
     /// The sweeper found a key whose deadline has passed and whose payload is still stored.
     case expiryFound(ObjectKey)
-    /// When the keys of a partition expire, as the disk has it. Nil: that will be read now, and
+    /// The keys of a partition, as the disk has them. Nil: that will be read now, and
     /// all is there that was stored so far.
-    case counted(PartitionID, DeadlineTally?)
+    indirect case counted(PartitionID, KeyCensus?)
     /// The accounts of hints that this shard's partitions have in storage: the first event.
     case hintsFound([HintAccountRecord])
     /// The trees of all partitions, as a start has found them: the next event.
     case treesFound([SumTree])
     /// Partitions of this shard of which the node has lost something, and not got it back yet.
     case gapsFound([PartitionID])
+    /// The disk has damaged blocks in these partitions, of which the other replicas are to give
+    /// back what is lost; these keys are known to be among it.
+    case damageFound([PartitionID], keys: [ObjectKey])
     /// An admin has set how often replicas compare what they hold, and how long it takes to look
     /// over all that is stored.
     case healingChanged(periodNs: UInt64, scrubNs: UInt64, purgeRestNs: UInt64)

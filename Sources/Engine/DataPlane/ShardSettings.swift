@@ -2,6 +2,11 @@ public import Essentials
 
 /// What a shard is told once.
 public struct ShardSettings: Sendable {
+    /// Bytes of the records of writes under way at once; past it clients get `-OVERLOADED`.
+    static let writeBytesMax = 256 << 20
+    /// Bytes of the values that wait for the disk: four of the largest.
+    static let parkedBytesMax = 64 << 20
+
     public var node: NodeNumber
     /// Which of the node's shards this is, and how many there are: a partition belongs to the
     /// one whose number is the remainder of its own.
@@ -48,9 +53,9 @@ public struct ShardSettings: Sendable {
     /// Events that wait for loads; the same bound, for the same reason.
     package var parkedMax = 65_536
     /// Bounds of bytes that are under way, and that wait; of writes that some replica owes an
-    /// answer; and of what a key may gather: see where `DataPlane` names them.
-    package var writeBytesMax = DataPlane.writeBytesMax
-    package var parkedBytesMax = DataPlane.parkedBytesMax
+    /// answer.
+    package var writeBytesMax = ShardSettings.writeBytesMax
+    package var parkedBytesMax = ShardSettings.parkedBytesMax
     package var lingeringMax = WriteCoordinator.lingeringMax
     /// Concurrent values that one key may gather from clients. Merging is never refused; a
     /// client that writes blindly, again and again, is told to read first.

@@ -30,10 +30,9 @@ extension Exchanges {
                 scope.refuse(id, .corrupt, link)
                 return false
             }
-            let own = tree.sum(of: Int(node.first)..<end, scale: scale)
-            let isSame = own.mark(salt: id, isLeaf: span == 1) == node.mark
-            // Where the leaves here are larger nobody can tell which of the other's differ.
-            if !isSame || scale > tree.scale, scope.bug != .comparesNothing {
+            let run = Int(node.first)..<end
+            let differs = tree.differs(from: node.mark, in: run, scale: scale, salt: id)
+            if scope.bug.differs(differs, tree.sum(of: run, scale: scale)) {
                 differing.append(UInt16(index))
             }
         }
@@ -55,14 +54,14 @@ extension Exchanges {
         let pair = pairs[index]
         if case .behind(let lead) = pasts[pair.partition], lead.peer == pair.peer {
             // Nothing is here that was purged there.
-            scope.errands.append(.caughtUp(pair.partition, cutMs: lead.cutMs))
+            scope.errands.append(.healing(.caughtUp(pair.partition, cutMs: lead.cutMs)))
         }
         guard pair.isVerified else {
             // The other one may have missed something since the exchange began.
             pairs[index].dueNs = nowNs + Self.againNs
             return
         }
-        scope.errands.append(.foundEqual(pair.peer, pair.partition))
+        scope.errands.append(.healing(.foundEqual(pair.peer, pair.partition)))
         if let filling = fillings[pair.partition], !pair.isVerified(sinceNs: filling.sinceNs) {
             // They were the same before that began.
             pairs[index].dueNs = nowNs

@@ -34,6 +34,15 @@ extension Exchanges {
         }
     }
 
+    /// What was found of the partition so far does not count: its tree spoke of what is lost.
+    mutating func doubt(_ partition: PartitionID, _ nowNs: UInt64) {
+        for index in pairs.indices[firstIndex(of: partition)...] {
+            guard pairs[index].partition == partition else { break }
+            pairs[index].doubt(nowNs)
+        }
+        compareSoon(partition, sinceNs: nowNs, nowNs)
+    }
+
     /// The lead has purged tombstones of the partition that this replica may hold values of yet.
     /// What it does not know, and is older than its cut, goes; what else is missing comes later, as
     /// ever.

@@ -94,8 +94,8 @@ extension Exchanges {
             guard let pair = index(of: partition, peer),
                 scope.routing.acceptsHealing(header, of: partition),
                 let tree = objects.trees[partition],
-                tree.total.mark(salt: id, isLeaf: false) == root.mark
-                    || scope.bug == .comparesNothing
+                !scope.bug.differs(
+                    tree.total.mark(salt: id, isLeaf: false) != root.mark, tree.total)
             else {
                 differing.append(UInt16(place))
                 continue

@@ -8,18 +8,15 @@ internal import Records
 ///
 /// Always on: every pair of replicas compares every partition once a period, and soon after one was
 /// away or hints for it were given up. While nothing differs that is one question and one answer.
-/// Where the roots differ, branches, leaves, and at last keys are compared; only keys that the
-/// other has missed travel, in both directions.
-///
-/// Leaves that differ are compared once more after a pause, since a write that is on its way makes
-/// a difference, too; not where there are more of them than such writes explain.
+/// Where the roots differ an `Exchange` finds the keys that do; this is when that happens, and its
+/// messages, reads and time-outs. Only keys that one has missed travel, in both directions.
 ///
 /// Confined to its shard.
 struct Exchanges: Sendable {
     private enum Stage: Sendable {
-        /// Runs of segments are compared; those that differ are looked at closer.
-        case comparing([Range<Int>], span: Int, isConfirming: Bool)
-        case resting([Int], untilNs: UInt64)
+        /// The other replica was asked about sums.
+        case comparing
+        case resting(untilNs: UInt64)
         /// Own records of the segments are read, or wait for it.
         case reading(from: [UInt8], to: [UInt8], token: UInt64?)
         case offering([Record], next: [UInt8], to: [UInt8])
@@ -28,30 +25,17 @@ struct Exchanges: Sendable {
         case settling(next: [UInt8], to: [UInt8])
     }
 
-    private struct Exchange: Sendable {
+    /// An exchange that is under way.
+    private struct Flight: Sendable {
         let id: UInt64
         var pair: Int
         var replicas: ReplicaSet
         let startNs: UInt64
         var stage: Stage
         var deadlineNs: UInt64
-        /// Segments whose keys are to be compared, the next one last.
-        var segments: [Int] = []
-        /// Those, of scale 0, of which finer leaves are to be compared before, the next one last.
-        var crowded: [Int] = []
-        /// Of all other segments here.
-        var scale = 0
-        /// Those whose keys are compared now, ascending.
-        var run: [Int] = []
+        var exchange: Exchange
         /// Where this replica is behind a purge: who is not.
         var lead: Lead?
-
-        /// Whether it looks for what differs in a partition of so many segments, and has found that
-        /// something does.
-        func isBelowRoot(of segments: Int) -> Bool {
-            guard case .comparing(_, segments, _) = stage else { return true }
-            return false
-        }
     }
 
     /// Under way at once: little enough not to be felt.
@@ -59,18 +43,13 @@ struct Exchanges: Sendable {
     static let timeoutNs: UInt64 = 10_000_000_000
     /// Longer than a write takes to reach all replicas.
     private static let restNs: UInt64 = 300_000_000
-    /// Writes under way are never in so large a part of a partition's segments.
-    private static let underWayPart = 8
     /// Until a pair that differed, or could not be compared, is looked at again.
     static let againNs: UInt64 = 2_000_000_000
     /// After a node was away, its partitions are compared within this.
     private static let hurryNs: UInt64 = 5_000_000_000
     /// Pairs looked at in one tick; an eighth where the last round has found nothing to do.
     private static let pairsPerTick = 128
-    private static let chunkMax = ScanLimits(entriesMax: 256, bytesMax: 256 << 10)
-    private static let betweenMax: UInt32 = 64
-    /// Leaves of crowded segments that are compared at once.
-    private static let leavesMax = 1024
+    private static let chunkMax = ScanLimits(entriesMax: Exchange.keysMax, bytesMax: 256 << 10)
 
     /// Those that can be asked, with the number of their loops. Looked up, never iterated.
     var partners: [NodeNumber: Int] = [:]
@@ -86,7 +65,7 @@ struct Exchanges: Sendable {
     private var next = 0
     /// Pairs looked at since one was due.
     private var quietLooks = 0
-    private var exchanges: [Exchange] = []
+    private var flights: [Flight] = []
     private var lastSerial: UInt32 = 0
     /// Partitions in which this replica may hold what was purged. Looked up and never iterated.
     var pasts: [PartitionID: Past] = [:]
@@ -106,17 +85,17 @@ struct Exchanges: Sendable {
         guard !pairs.isEmpty else { return }
         tickFillings(keeper, objects.trees, &scope)
         let nowNs = scope.now.monotonicNs
-        for exchange in exchanges where exchange.deadlineNs <= nowNs { fail(exchange.id, &scope) }
+        for flight in flights where flight.deadlineNs <= nowNs { fail(flight.id, &scope) }
         for round in rounds where round.deadlineNs <= nowNs { fail(round.id, &scope) }
-        for index in exchanges.indices { goOn(index, &objects, &scope) }
-        while exchanges.count < Self.countMax, let first = wanted.last {
+        for index in flights.indices { goOn(index, &objects, &scope) }
+        while flights.count < Self.countMax, let first = wanted.last {
             guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else { break }
             wanted.removeLast()
             if !pairs[first].isUnderWay { begin(first, keeper, &objects, &scope) }
         }
         let perTick = quietLooks < pairs.count ? Self.pairsPerTick : Self.pairsPerTick / 8
         for _ in 0..<min(perTick, pairs.count)
-        where exchanges.count < Self.countMax && rounds.count < Self.countMax {
+        where flights.count < Self.countMax && rounds.count < Self.countMax {
             next = next + 1 < pairs.count ? next + 1 : 0
             quietLooks += 1
             guard pairs[next].dueNs <= nowNs, !pairs[next].isUnderWay else { continue }
@@ -172,17 +151,17 @@ struct Exchanges: Sendable {
                 }
             }
         }
-        exchanges = exchanges.compactMap { exchange in
-            guard let place = places[exchange.pair] else { return nil }
-            let replicas = scope.routing.replicas(of: exchange.replicas.partition)
+        flights = flights.compactMap { flight in
+            guard let place = places[flight.pair] else { return nil }
+            let replicas = scope.routing.replicas(of: flight.replicas.partition)
             guard replicas.view.fence <= earlier else {
                 pairs[place].isUnderWay = false
                 return nil
             }
-            var exchange = exchange
-            exchange.pair = place
-            exchange.replicas = replicas
-            return exchange
+            var flight = flight
+            flight.pair = place
+            flight.replicas = replicas
+            return flight
         }
         noteTransfers(&scope)
     }
@@ -209,7 +188,7 @@ struct Exchanges: Sendable {
     /// Whether this node compares the partition with another replica already. What one of them has
     /// missed the others have, as a rule.
     private func isLooking(_ partition: PartitionID) -> Bool {
-        exchanges.contains { $0.replicas.partition == partition }
+        flights.contains { $0.replicas.partition == partition }
     }
 
     // MARK: Comparing
@@ -228,16 +207,16 @@ struct Exchanges: Sendable {
         }
         guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
         let id = newID()
-        let count = Segments.count(of: scope.routing.partitioning)
-        let runs = pair.isRootUnequal ? Self.parts(of: 0..<count) : [0..<count]
+        let exchange = Exchange(
+            segmentCount: Segments.count(of: scope.routing.partitioning),
+            isRootUnequal: pair.isRootUnequal, isBehind: lead != nil)
         pairs[index].begin()
-        exchanges.append(
-            Exchange(
+        flights.append(
+            Flight(
                 id: id, pair: index, replicas: scope.routing.replicas(of: pair.partition),
-                startNs: nowNs, stage: .comparing([], span: count, isConfirming: false),
-                deadlineNs: 0, lead: lead))
+                startNs: nowNs, stage: .comparing, deadlineNs: 0, exchange: exchange, lead: lead))
         scope.counters.exchanges += 1
-        compare(exchanges.count - 1, runs, isConfirming: false, &objects, &scope)
+        carryOutStep(flights.count - 1, &objects, &scope)
     }
 
     mutating func newID() -> UInt64 {
@@ -245,45 +224,75 @@ struct Exchanges: Sendable {
         return QuestionKind.exchange.id(lastSerial)
     }
 
-    /// The next closer look at a run of segments.
-    private static func parts(of run: Range<Int>) -> [Range<Int>] {
-        let width = run.count > Segments.perBranch ? Segments.perBranch : 1
-        return stride(from: run.lowerBound, to: run.upperBound, by: width).map { $0..<$0 + width }
+    private mutating func carryOutStep(
+        _ index: Int, _ objects: inout ObjectStore, _ scope: inout Scope
+    ) {
+        let flight = flights[index]
+        switch flight.exchange.step {
+        case .compareSums(let runs): compare(index, runs, objects.trees, &scope)
+        case .rest:
+            flights[index].stage = .resting(untilNs: scope.now.monotonicNs + Self.restNs)
+            flights[index].deadlineNs = .max
+        case .compareKeys(let run):
+            let end = start(of: run[run.count - 1] + 1, flight, scope)
+            read(index, from: start(of: run[0], flight, scope), to: end, &objects, &scope)
+        case .end(let outcome):
+            noteCaughtUp(index, &scope)
+            finish(flight, outcome, &objects.trees, &scope)
+        }
+    }
+
+    private mutating func finish(
+        _ flight: Flight, _ outcome: Exchange.Outcome, _ trees: inout Trees, _ scope: inout Scope
+    ) {
+        switch outcome {
+        case .same:
+            noteEqual(flight.pair, asOf: flight.startNs, &scope)
+            end(flight.id, inNs: nil, &scope)
+        case .nothingToDrop: end(flight.id, inNs: Self.restNs, &scope)
+        case .repaired:
+            let partition = flight.replicas.partition
+            pairs[flight.pair].noteTry()
+            if pairs[flight.pair].suspectsTree { trees.suspect(partition, scope) }
+            // Others wait for a partition that is on its way.
+            let isAwaited = scope.routing.transfer(of: partition) != nil
+            let pauseNs = pairs[flight.pair].pauseNs(
+                from: Self.restNs,
+                to: isAwaited ? Self.againNs : scope.settings.antiEntropyPeriodNs)
+            end(flight.id, inNs: pauseNs, &scope)
+        }
     }
 
     private mutating func compare(
-        _ index: Int, _ runs: [Range<Int>], isConfirming: Bool, _ objects: inout ObjectStore,
-        _ scope: inout Scope
+        _ index: Int, _ runs: [Range<Int>], _ trees: Trees, _ scope: inout Scope
     ) {
-        let exchange = exchanges[index]
-        guard let tree = objects.trees[exchange.replicas.partition] else {
-            return end(exchange.id, inNs: Self.againNs, &scope)
+        let (flight, scale) = (flights[index], flights[index].exchange.scale)
+        guard let tree = trees[flight.replicas.partition] else {
+            return end(flight.id, inNs: Self.againNs, &scope)
         }
-        let span = runs.first?.count ?? 0
         let nodes = runs.map { run in
             TreeNode(
                 first: UInt16(run.lowerBound),
-                mark: tree.sum(of: run, scale: exchange.scale).mark(
-                    salt: exchange.id, isLeaf: span == 1))
+                mark: tree.mark(of: run, scale: scale, salt: flight.id))
         }
-        exchanges[index].stage = .comparing(runs, span: span, isConfirming: isConfirming)
+        flights[index].stage = .comparing
         let question = TreeQuestion.sums(
-            position: position(exchange, scope), scale: UInt8(exchange.scale),
-            span: UInt16(span), nodes)
-        ask(index, .tree(id: exchange.id, question), &scope)
+            position: position(flight, scope), scale: UInt8(scale), span: UInt16(runs[0].count),
+            nodes)
+        ask(index, .tree(id: flight.id, question), &scope)
     }
 
-    private func position(_ exchange: Exchange, _ scope: Scope) -> UInt64 {
-        scope.routing.partitioning.positions(of: exchange.replicas.partition).lowerBound.rawValue
+    private func position(_ flight: Flight, _ scope: Scope) -> UInt64 {
+        scope.routing.partitioning.positions(of: flight.replicas.partition).lowerBound.rawValue
     }
 
     private mutating func ask(_ index: Int, _ message: PeerMessage, _ scope: inout Scope) {
-        exchanges[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
+        flights[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
         scope.counters.treeQuestions += 1
         scope.pacer.spend(Pacer.recordCost)
-        let view = scope.routing.healingView(of: exchanges[index].replicas.partition)
+        let view = scope.routing.healingView(of: flights[index].replicas.partition)
         scope.effects.append(
-            .send(pairs[exchanges[index].pair].peer, message, by: view, after: .none))
+            .send(pairs[flights[index].pair].peer, message, by: view, after: .none))
     }
 
     /// The other replica says which of the nodes differ from its own.
@@ -291,60 +300,27 @@ struct Exchanges: Sendable {
         _ id: UInt64, _ differing: [UInt16], _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
         if let round = takeRound(id) { return finish(round, differing, &scope) }
-        guard let index = exchanges.firstIndex(where: { $0.id == id }),
-            case .comparing(let runs, let span, let isConfirming) = exchanges[index].stage
+        guard let index = flights.firstIndex(where: { $0.id == id }),
+            case .comparing = flights[index].stage
         else { return }
-        let partition = exchanges[index].replicas.partition
-        let found = differing.compactMap { Int($0) < runs.count ? runs[Int($0)] : nil }.filter {
-            // What is not here cannot be dropped.
-            exchanges[index].lead == nil
-                || objects.trees[partition]?.sum(of: $0, scale: exchanges[index].scale).count != 0
-        }
-        if exchanges[index].scale > 0 {
-            exchanges[index].segments = found.map(\.lowerBound).reversed()
-            return readNext(index, &objects, &scope)
-        }
-        if found.isEmpty, !differing.isEmpty {
-            noteCaughtUp(index, &scope)
+        guard let tree = objects.trees[flights[index].replicas.partition] else {
             return end(id, inNs: Self.restNs, &scope)
         }
-        guard !found.isEmpty else {
-            noteCaughtUp(index, &scope)
-            noteEqual(exchanges[index].pair, asOf: exchanges[index].startNs, &scope)
-            return end(id, inNs: nil, &scope)
+        let known = flights[index].exchange.differingCount
+        flights[index].exchange.noteSums(differing: differing, tree)
+        let found = flights[index].exchange.differingCount - known
+        if found > 0 {
+            scope.counters.segmentsDiffering += UInt64(found)
+            pairs[flights[index].pair].noteDifference(segments: found, scope.now.monotonicNs)
         }
-        if span > 1 {
-            compare(
-                index, found.flatMap(Self.parts), isConfirming: false, &objects, &scope)
-        } else if isConfirming || isTooMuch(found.count, scope) {
-            scope.counters.segmentsDiffering += UInt64(found.count)
-            pairs[exchanges[index].pair].noteDifference(
-                segments: found.count, scope.now.monotonicNs)
-            let isCrowded = objects.trees[partition].map { $0.scale > 0 } ?? false
-            let segments = Array(found.map(\.lowerBound).reversed())
-            if isCrowded {
-                exchanges[index].crowded = segments
-            } else {
-                exchanges[index].segments = segments
-            }
-            readNext(index, &objects, &scope)
-        } else {
-            let untilNs = scope.now.monotonicNs + Self.restNs
-            exchanges[index].stage = .resting(found.map(\.lowerBound), untilNs: untilNs)
-            exchanges[index].deadlineNs = .max
-        }
-    }
-
-    /// Whether more segments differ than writes under way explain.
-    private func isTooMuch(_ segments: Int, _ scope: Scope) -> Bool {
-        segments * Self.underWayPart > Segments.count(of: scope.routing.partitioning)
+        carryOutStep(index, &objects, &scope)
     }
 
     /// - Parameter inNs: until the pair is compared again; nil where that is decided.
     private mutating func end(_ id: UInt64, inNs: UInt64?, _ scope: inout Scope) {
-        guard let index = exchanges.firstIndex(where: { $0.id == id }) else { return }
-        let pair = exchanges[index].pair
-        exchanges.remove(at: index)
+        guard let index = flights.firstIndex(where: { $0.id == id }) else { return }
+        let pair = flights[index].pair
+        flights.remove(at: index)
         pairs[pair].isUnderWay = false
         if let inNs { pairs[pair].dueNs = scope.now.monotonicNs + inNs }
     }
@@ -354,8 +330,8 @@ struct Exchanges: Sendable {
         _ id: UInt64, for refusal: PeerMessage.Refusal? = nil, _ scope: inout Scope
     ) {
         var concerned = takeRound(id)?.pairs ?? []
-        if let exchange = exchanges.first(where: { $0.id == id }) {
-            concerned = [exchange.pair]
+        if let flight = flights.first(where: { $0.id == id }) {
+            concerned = [flight.pair]
             end(id, inNs: nil, &scope)
         }
         for index in concerned {
@@ -367,8 +343,8 @@ struct Exchanges: Sendable {
         // What it has written alone it may not have told anybody.
         hurry(to: node, nil, scope.now.monotonicNs)
         for round in rounds where round.peer == node { fail(round.id, &scope) }
-        for exchange in exchanges where pairs[exchange.pair].peer == node {
-            end(exchange.id, inNs: Self.againNs, &scope)
+        for flight in flights where pairs[flight.pair].peer == node {
+            end(flight.id, inNs: Self.againNs, &scope)
         }
     }
 
@@ -376,79 +352,21 @@ struct Exchanges: Sendable {
 
     /// Goes on with what has rested, or waited for background work to be allowed.
     private mutating func goOn(_ index: Int, _ objects: inout ObjectStore, _ scope: inout Scope) {
-        guard index < exchanges.count else { return }
-        switch exchanges[index].stage {
-        case .resting(let segments, let untilNs):
+        guard index < flights.count else { return }
+        switch flights[index].stage {
+        case .resting(let untilNs):
             guard untilNs <= scope.now.monotonicNs else { return }
-            compare(index, segments.map { $0..<$0 + 1 }, isConfirming: true, &objects, &scope)
+            flights[index].exchange.noteRest()
+            carryOutStep(index, &objects, &scope)
         case .reading(let from, let to, nil): read(index, from: from, to: to, &objects, &scope)
         case .comparing, .reading, .offering, .sending, .settling: break
         }
     }
 
-    /// Begins with the next run of segments. A question takes longer than to look at some keys
-    /// more, so those between two that differ go along where they are few.
-    private mutating func readNext(
-        _ index: Int, _ objects: inout ObjectStore, _ scope: inout Scope
-    ) {
-        if exchanges[index].segments.isEmpty, !exchanges[index].crowded.isEmpty {
-            return compareLeaves(index, &objects, &scope)
-        }
-        let scale = exchanges[index].scale
-        guard let first = exchanges[index].segments.popLast(),
-            let tree = objects.trees[exchanges[index].replicas.partition]
-        else {
-            noteCaughtUp(index, &scope)
-            let pair = exchanges[index].pair
-            pairs[pair].noteTry()
-            if pairs[pair].suspectsTree {
-                objects.trees.suspect(exchanges[index].replicas.partition, scope)
-            }
-            // Others wait for a partition that is on its way.
-            let isAwaited = scope.routing.transfer(of: pairs[pair].partition) != nil
-            let pauseNs = pairs[pair].pauseNs(
-                from: Self.restNs,
-                to: isAwaited ? Self.againNs : scope.settings.antiEntropyPeriodNs)
-            return end(exchanges[index].id, inNs: pauseNs, &scope)
-        }
-        var last = first
-        exchanges[index].run = [first]
-        var keys = tree.sum(of: first..<first + 1, scale: scale).count
-        while let next = exchanges[index].segments.last {
-            let between = tree.sum(of: last + 1..<next, scale: scale).count
-            keys = keys &+ tree.sum(of: last + 1..<next + 1, scale: scale).count
-            guard between <= Self.betweenMax, keys <= UInt32(Self.chunkMax.entriesMax),
-                // The other one may have any number there.
-                exchanges[index].lead == nil || next == last + 1
-            else { break }
-            last = next
-            exchanges[index].run.append(next)
-            exchanges[index].segments.removeLast()
-        }
-        let from = start(of: first, exchanges[index], scope)
-        read(index, from: from, to: start(of: last + 1, exchanges[index], scope), &objects, &scope)
-    }
-
-    /// Looks closer at some of the segments that differ: each has many keys.
-    private mutating func compareLeaves(
-        _ index: Int, _ objects: inout ObjectStore, _ scope: inout Scope
-    ) {
-        let scale = objects.trees[exchanges[index].replicas.partition]?.scale ?? 0
-        exchanges[index].scale = scale
-        var runs: [Range<Int>] = []
-        while let segment = exchanges[index].crowded.last,
-            runs.isEmpty || runs.count + 1 << scale <= Self.leavesMax
-        {
-            exchanges[index].crowded.removeLast()
-            runs += (segment << scale..<(segment + 1) << scale).map { $0..<$0 + 1 }
-        }
-        compare(index, runs, isConfirming: true, &objects, &scope)
-    }
-
     /// The first record key of a partition's segment; of the one after its last, the end.
-    private func start(of segment: Int, _ exchange: Exchange, _ scope: Scope) -> [UInt8] {
-        let (partition, partitioning) = (exchange.replicas.partition, scope.routing.partitioning)
-        let scale = exchange.scale
+    private func start(of segment: Int, _ flight: Flight, _ scope: Scope) -> [UInt8] {
+        let (partition, partitioning) = (flight.replicas.partition, scope.routing.partitioning)
+        let scale = flight.exchange.scale
         guard segment < Segments.count(of: partitioning, scale: scale) else {
             return RecordKey.end(of: partitioning.positions(of: partition).upperBound)
         }
@@ -460,52 +378,59 @@ struct Exchanges: Sendable {
         _ index: Int, from: [UInt8], to: [UInt8], _ objects: inout ObjectStore,
         _ scope: inout Scope
     ) {
-        guard from.lexicographicallyPrecedes(to) else { return readNext(index, &objects, &scope) }
-        exchanges[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
+        guard from.lexicographicallyPrecedes(to) else {
+            // A damaged record that was given back leaves the tree in doubt, and is seldom alone.
+            let tree = objects.trees.estimate(of: flights[index].replicas.partition)
+            flights[index].exchange.noteKeys(tree)
+            return carryOutStep(index, &objects, &scope)
+        }
+        flights[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
         guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else {
-            exchanges[index].stage = .reading(from: from, to: to, token: nil)
+            flights[index].stage = .reading(from: from, to: to, token: nil)
             return
         }
         let token = scope.beginScan(from: from, to: to, Self.chunkMax)
-        exchanges[index].stage = .reading(from: from, to: to, token: token)
+        flights[index].stage = .reading(from: from, to: to, token: token)
     }
 
     /// Takes in own records; false where they were not read for this.
     mutating func finishScan(
         _ token: UInt64, _ outcome: ScanOutcome, _ scope: inout Scope
     ) -> Bool {
-        let index = exchanges.firstIndex { exchange in
-            guard case .reading(_, _, let read) = exchange.stage else { return false }
+        let index = flights.firstIndex { flight in
+            guard case .reading(_, _, let read) = flight.stage else { return false }
             return read == token
         }
-        guard let index, case .reading(let from, let to, _) = exchanges[index].stage else {
+        guard let index, case .reading(let from, let to, _) = flights[index].stage else {
             return false
         }
-        let id = exchanges[index].id
-        guard case .chunk(let records, let next) = outcome else {
+        let id = flights[index].id
+        guard case .chunk(let records, let next) = outcome,
+            case .compareKeys(let run) = flights[index].exchange.step
+        else {
             end(id, inNs: Self.againNs, &scope)
             return true
         }
         scope.pay(for: records)
-        let (exchange, end) = (exchanges[index], next ?? to)
-        let segments = exchange.run.filter {
-            start(of: $0, exchange, scope).lexicographicallyPrecedes(end)
-                && from.lexicographicallyPrecedes(start(of: $0 + 1, exchange, scope))
+        let (flight, end) = (flights[index], next ?? to)
+        let segments = run.filter {
+            start(of: $0, flight, scope).lexicographicallyPrecedes(end)
+                && from.lexicographicallyPrecedes(start(of: $0 + 1, flight, scope))
         }
         let (digests, offered) = scope.digest(
-            records, in: segments, scale: exchange.scale, salt: id)
-        exchanges[index].stage = .offering(offered, next: end, to: to)
+            records, in: segments, scale: flight.exchange.scale, salt: id)
+        flights[index].stage = .offering(offered, next: end, to: to)
         let comparison: KeyComparison =
-            exchange.lead != nil ? .behind : insists(exchange, scope) ? .insisting : .usual
+            flight.lead != nil ? .behind : insists(flight, scope) ? .insisting : .usual
         let question = TreeQuestion.keys(
             position: RecordKey.position(of: from).rawValue, from: from, to: end, comparison,
-            scale: UInt8(exchange.scale), digests: digests.encoded)
+            scale: UInt8(flight.exchange.scale), digests: digests.encoded)
         ask(index, .tree(id: id, question), &scope)
         return true
     }
 
-    private func insists(_ exchange: Exchange, _ scope: Scope) -> Bool {
-        scope.bug != .trustsGuesses && pairs[exchange.pair].insists
+    private func insists(_ flight: Flight, _ scope: Scope) -> Bool {
+        scope.bug != .trustsGuesses && pairs[flight.pair].insists
     }
 
     /// The other replica says which of the keys it has missed.
@@ -513,25 +438,25 @@ struct Exchanges: Sendable {
         _ id: UInt64, until: [UInt8], _ wanted: [UInt16], _ objects: inout ObjectStore,
         _ scope: inout Scope
     ) {
-        guard let index = exchanges.firstIndex(where: { $0.id == id }),
-            case .offering(let records, let next, let to) = exchanges[index].stage
+        guard let index = flights.firstIndex(where: { $0.id == id }),
+            case .offering(let records, let next, let to) = flights[index].stage
         else { return }
         let end = until.isEmpty ? next : until
         let missing = wanted.compactMap { Int($0) < records.count ? records[Int($0)] : nil }
             .filter { $0.key.lexicographicallyPrecedes(end) }
-        if let lead = exchanges[index].lead {
+        if let lead = flights[index].lead {
             let keys = missing.compactMap { (try? RecordKey.parseHead($0.key)) ?? nil }
             guard !keys.isEmpty else { return read(index, from: end, to: to, &objects, &scope) }
-            exchanges[index].stage = .settling(next: end, to: to)
-            exchanges[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
-            return scope.errands.append(.settlePast(keys, lead, exchange: id))
+            flights[index].stage = .settling(next: end, to: to)
+            flights[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
+            return scope.errands.append(.healing(.settlePast(keys, lead, exchange: id)))
         }
         let entries = missing.entries
         guard !entries.isEmpty else { return read(index, from: end, to: to, &objects, &scope) }
-        let exchange = exchanges[index]
+        let flight = flights[index]
         noteSent(
-            entries, of: exchange.replicas.partition, to: pairs[exchange.pair].peer, &scope)
-        exchanges[index].stage = .sending(next: end, to: to)
+            entries, of: flight.replicas.partition, to: pairs[flight.pair].peer, &scope)
+        flights[index].stage = .sending(next: end, to: to)
         ask(index, .handoff(id: id, entries: entries), &scope)
     }
 
@@ -552,8 +477,8 @@ struct Exchanges: Sendable {
     mutating func noteHandedOver(
         _ id: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
-        guard let index = exchanges.firstIndex(where: { $0.id == id }),
-            case .sending(let next, let to) = exchanges[index].stage
+        guard let index = flights.firstIndex(where: { $0.id == id }),
+            case .sending(let next, let to) = flights[index].stage
         else { return }
         read(index, from: next, to: to, &objects, &scope)
     }
@@ -561,17 +486,17 @@ struct Exchanges: Sendable {
     // MARK: Catching up
 
     private mutating func noteCaughtUp(_ index: Int, _ scope: inout Scope) {
-        guard let lead = exchanges[index].lead else { return }
+        guard let lead = flights[index].lead else { return }
         scope.errands.append(
-            .caughtUp(exchanges[index].replicas.partition, cutMs: lead.cutMs))
+            .healing(.caughtUp(flights[index].replicas.partition, cutMs: lead.cutMs)))
     }
 
     /// What was found of the past is as it should be, or could not be looked at in part.
     mutating func noteSettled(
         _ id: UInt64, isWhole: Bool, _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
-        guard let index = exchanges.firstIndex(where: { $0.id == id }),
-            case .settling(let next, let to) = exchanges[index].stage
+        guard let index = flights.firstIndex(where: { $0.id == id }),
+            case .settling(let next, let to) = flights[index].stage
         else { return }
         guard isWhole else { return end(id, inNs: Self.againNs, &scope) }
         read(index, from: next, to: to, &objects, &scope)
@@ -584,10 +509,7 @@ struct Exchanges: Sendable {
     ) -> Bool {
         // What is not to be here goes first, and only this one can see to that.
         if case .behind = pasts[partition] { return false }
-        let count = Segments.count(of: scope.routing.partitioning)
-        let own = exchanges.first {
-            $0.replicas.partition == partition && $0.isBelowRoot(of: count)
-        }
+        let own = flights.first { $0.replicas.partition == partition && $0.exchange.isBelowRoot }
         guard let own else { return true }
         guard node < scope.routing.node else { return false }
         end(own.id, inNs: Self.againNs, &scope)

@@ -92,7 +92,7 @@ struct Offers: Sendable {
         senders[partition].map { $0.untilNs > nowNs } ?? false
     }
 
-    mutating func take(
+    mutating func answer(
         _ id: UInt64, from: [UInt8], to: [UInt8], _ comparison: KeyComparison, scale: Int,
         _ digests: [UInt8], by node: NodeNumber, link: LinkID, _ replicas: ReplicaSet,
         _ scope: inout Scope
@@ -154,6 +154,7 @@ struct Offers: Sendable {
         if scope.bug == .wantsNothingNew {
             wanted = (0..<offer.digests.count).filter { !wanted.contains($0) }
         }
+        if scope.bug == .repairsTheSame { wanted = Array(0..<offer.digests.count) }
         let answer = TreeAnswer.wanted(wanted.map { UInt16($0) }, until: next ?? [])
         let missed =
             offer.comparison == .behind || scope.bug == .wantsNothingNew
@@ -162,7 +163,7 @@ struct Offers: Sendable {
         let entries = missed.entries
         if offer.comparison == .insisting, wanted.isEmpty, entries.isEmpty {
             // The keys are the same, and leaves were not: a tree speaks of what the disk has lost.
-            scope.errands.append(.suspectTree(offer.replicas.partition))
+            scope.errands.append(.healing(.suspectTree(offer.replicas.partition)))
         }
         guard !entries.isEmpty else {
             offers.remove(at: index)

@@ -94,7 +94,7 @@ struct PastKeys: Sendable {
         left.isWhole = left.isWhole && isDone
         open[exchange] = left.count > 0 ? left : nil
         guard left.count == 0 else { return }
-        scope.errands.append(.pastSettled(exchange: exchange, isWhole: left.isWhole))
+        scope.errands.append(.healing(.pastSettled(exchange: exchange, isWhole: left.isWhole)))
     }
 
     /// The node cannot be reached any more.

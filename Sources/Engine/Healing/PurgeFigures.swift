@@ -23,6 +23,9 @@ public struct PurgeFigures: Sendable {
     }
 
     public var tombstones = 0
+    /// The longest that tombstones have waited in a partition of which this node is the first
+    /// replica, since its start.
+    public var ageNs: UInt64 = 0
     /// Of partitions of which this node is the first replica.
     public var heldBack: [Held] = []
 
@@ -41,6 +44,7 @@ public struct PurgeFigures: Sendable {
         var sum = PurgeFigures()
         for part in parts {
             sum.tombstones += part.tombstones
+            sum.ageNs = max(sum.ageNs, part.ageNs)
             for held in part.heldBack {
                 sum.add(held.node, held.obstacle, partitions: held.partitions)
             }

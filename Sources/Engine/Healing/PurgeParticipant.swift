@@ -41,7 +41,7 @@ struct PurgeParticipant: Sendable {
     private var unsettled: [(id: UInt64, refused: [UInt16], hold: Hold)] = []
     private(set) var wakeNs = UInt64.max
 
-    mutating func take(
+    mutating func begin(
         _ tombstones: [PeerTombstone], cutMs: UInt64?, _ id: UInt64, for asker: Asker,
         _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
@@ -53,7 +53,7 @@ struct PurgeParticipant: Sendable {
         }
         guard tasks.count < Self.tasksMax else {
             guard case .peer(let link) = asker else {
-                return scope.errands.append(.purgeAnswered(id, refused: nil))
+                return scope.errands.append(.healing(.purgeAnswered(id, refused: nil)))
             }
             return scope.refuse(id, .overloaded, link)
         }
@@ -87,10 +87,14 @@ struct PurgeParticipant: Sendable {
             scope.pacer.spend(Pacer.recordCost)
             // The sweeper may not have come by yet.
             objects.expire(slot: slot, &scope)
-            if !objects.isTombstone(tombstone.mark, slot: slot) {
+            if !objects.holds(tombstone, slot: slot) {
                 task.refused.append(UInt16(task.next))
             } else if let cutMs = task.cutMs {
-                objects.purge(slot: slot, &scope)
+                if tombstone.livesOn {
+                    objects.retireDeparted(slot: slot, &scope)
+                } else {
+                    objects.purge(slot: slot, &scope)
+                }
                 objects.moveCut(of: scope.routing.partition(of: key), to: cutMs, &scope)
             }
             task.batch = max(task.batch, objects.cache[slot].batch)
@@ -128,7 +132,7 @@ struct PurgeParticipant: Sendable {
     mutating func settle(_ scope: inout Scope) {
         guard !unsettled.isEmpty else { return }
         for one in unsettled where scope.batches.isReached(one.hold) {
-            scope.errands.append(.purgeAnswered(one.id, refused: one.refused))
+            scope.errands.append(.healing(.purgeAnswered(one.id, refused: one.refused)))
         }
         unsettled.removeAll { scope.batches.isReached($0.hold) }
     }

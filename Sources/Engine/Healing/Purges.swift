@@ -1,4 +1,5 @@
 internal import AntiEntropy
+internal import Causality
 internal import Essentials
 internal import Objects
 internal import PeerProtocol
@@ -20,6 +21,10 @@ internal import Records
 /// Who does not answer, or has something else, holds the partition back, and is named. A round may
 /// break off anywhere: a tombstone that is left at some replica comes back to the others, and goes
 /// another time.
+///
+/// What a living key's context says of a member that is gone keeps replaced values away in the same
+/// way, and goes by the same proof. No tree tells where there is any, so the partition is read once
+/// after a member has left, and again where a scrub finds that some was passed over.
 ///
 /// Confined to its shard.
 struct Purges: Sendable {
@@ -47,6 +52,9 @@ struct Purges: Sendable {
         var marks: Set<UInt64> = []
         var end: [UInt8] = []
         var cutMs: UInt64 = 0
+        let startNs: UInt64
+        /// From which record on all are read, and not only those of segments with tombstones.
+        let wholeFrom: [UInt8]?
     }
 
     /// Who holds a partition back.
@@ -72,7 +80,23 @@ struct Purges: Sendable {
     private var lastSerial: UInt32 = 0
     /// By partition. Looked up and never iterated.
     private var obstacles: [PartitionID: Obstacle] = [:]
+    /// Since when partitions have had tombstones that no round has seen to. Looked up.
+    private var waitingSinceNs: [PartitionID: UInt64] = [:]
+    /// From which record on contexts may speak of members that are gone. Looked up.
+    private var departedFrom: [PartitionID: [UInt8]] = [:]
     private(set) var wakeNs = UInt64.max
+
+    /// The longest that tombstones have waited.
+    func ageNs(nowNs: UInt64) -> UInt64 {
+        nowNs - led.reduce(nowNs) { min($0, waitingSinceNs[$1.partition] ?? nowNs) }
+    }
+
+    /// Contexts of the partition may speak of members that are gone.
+    ///
+    /// - Parameter isNews: one has just left, so what was read so far has to be read again.
+    mutating func noteDeparted(in partition: PartitionID, isNews: Bool) {
+        if isNews || departedFrom[partition] == nil { departedFrom[partition] = [] }
+    }
 
     /// What holds back partitions that have tombstones, in their order.
     var heldBack: [(partition: PartitionID, by: Obstacle)] {
@@ -126,7 +150,10 @@ struct Purges: Sendable {
         _ partition: PartitionID, _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
         guard let tree = objects.trees[partition] else { return }
-        guard tree.total.tombstones > 0 else {
+        let (nowNs, hasTombstones) = (scope.now.monotonicNs, tree.total.tombstones > 0)
+        waitingSinceNs[partition] = hasTombstones ? waitingSinceNs[partition] ?? nowNs : nil
+        if tree.total.count == 0 { departedFrom[partition] = nil }
+        guard hasTombstones || departedFrom[partition] != nil else {
             obstacles[partition] = nil
             return
         }
@@ -135,11 +162,27 @@ struct Purges: Sendable {
         rounds.append(
             Round(
                 replicas: scope.routing.replicas(of: partition),
-                stage: .gathering(KeyRange(from: start, to: start), token: nil)))
+                stage: .gathering(KeyRange(from: start, to: start), token: nil), startNs: nowNs,
+                wholeFrom: departedFrom[partition]))
         read(rounds.count - 1, from: start, &objects, &scope)
     }
 
-    /// - Parameter obstacle: what has ended the round; nil where it has done its part.
+    /// The round has seen to all that it had noted.
+    private mutating func finish(_ index: Int, _ scope: Scope) {
+        let (round, partition) = (rounds[index], rounds[index].replicas.partition)
+        if round.end.isEmpty { waitingSinceNs[partition]? = round.startNs }
+        // By another topology somebody else may have left since.
+        if let whole = round.wholeFrom, epoch == scope.routing.epoch {
+            if round.end.isEmpty {
+                departedFrom[partition] = nil
+            } else if whole.lexicographicallyPrecedes(round.end) {
+                departedFrom[partition] = round.end
+            }
+        }
+        end(index)
+    }
+
+    /// - Parameter obstacle: who has ended the round; nil for nobody.
     private mutating func end(_ index: Int, _ obstacle: Obstacle? = nil) {
         obstacles[rounds[index].replicas.partition] = obstacle
         rounds.remove(at: index)
@@ -178,12 +221,25 @@ struct Purges: Sendable {
 
     // MARK: Own records
 
-    /// Reads the next run of segments that have tombstones.
+    /// The next records of which something may have to go, from one on; nil where there are none.
+    private func nextRun(
+        of round: Round, from: [UInt8], _ trees: Trees, _ scope: Scope
+    ) -> KeyRange? {
+        let partition = round.replicas.partition
+        let tombstones = trees.tombstones(of: partition, from: from)
+        guard let whole = round.wholeFrom else { return tombstones }
+        if let tombstones, tombstones.from.lexicographicallyPrecedes(whole) { return tombstones }
+        let start = from.lexicographicallyPrecedes(whole) ? whole : from
+        let end = RecordKey.end(of: scope.routing.partitioning.positions(of: partition).upperBound)
+        return start.lexicographicallyPrecedes(end) ? KeyRange(from: start, to: end) : nil
+    }
+
+    /// Reads the next of these.
     private mutating func read(
         _ index: Int, from: [UInt8], _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
         let round = rounds[index]
-        let run = objects.trees.tombstones(of: round.replicas.partition, from: from)
+        let run = nextRun(of: round, from: from, objects.trees, scope)
         guard let run, round.end.isEmpty || run.from.lexicographicallyPrecedes(round.end) else {
             return finishReading(index, &scope)
         }
@@ -200,7 +256,7 @@ struct Purges: Sendable {
 
     private mutating func finishReading(_ index: Int, _ scope: inout Scope) {
         guard case .gathering = rounds[index].stage, !rounds[index].marks.isEmpty else {
-            return end(index)
+            return finish(index, scope)
         }
         // What the tombstones stand for is older, by every clock; and what is older is the same at
         // all replicas once they are compared: see `goOn`.
@@ -239,8 +295,7 @@ struct Purges: Sendable {
         guard case .chunk(let records, let next) = outcome else { return end(index) }
         scope.pay(for: records)
         for record in records {
-            let mark = Object.mark(of: record)
-            if mark.isTombstone { rounds[index].marks.insert(mark.value) }
+            if let found = scope.tombstone(in: record) { rounds[index].marks.insert(found.mark) }
         }
         guard rounds[index].marks.count < Self.marksMax else {
             rounds[index].end = next ?? run.to
@@ -257,13 +312,7 @@ struct Purges: Sendable {
         guard case .chunk(let records, let next) = outcome else { return end(index) }
         scope.pay(for: records)
         let marks = rounds[index].marks
-        let tombstones = records.compactMap { record -> PeerTombstone? in
-            let mark = Object.mark(of: record)
-            guard mark.isTombstone, marks.contains(mark.value),
-                let key = (try? RecordKey.parseHead(record.key)) ?? nil
-            else { return nil }
-            return PeerTombstone(key: PeerKey(key), mark: mark.value)
-        }
+        let tombstones = records.compactMap(scope.tombstone).filter { marks.contains($0.mark) }
         guard !tombstones.isEmpty else {
             return read(index, from: next ?? run.to, &objects, &scope)
         }
@@ -271,7 +320,7 @@ struct Purges: Sendable {
         let question = TreeQuestion.tombstones(position: position(index, scope), tombstones)
         let replicas = rounds[index].replicas
         ask(replicas.nodes[..<replicas.holders], index, question, &scope)
-        participant.take(
+        participant.begin(
             tombstones, cutMs: nil, rounds[index].question, for: .own, &objects, &scope)
     }
 
@@ -378,7 +427,7 @@ struct Purges: Sendable {
             position: position(index, scope), cutMs: cutMs, agreed)
         let replicas = rounds[index].replicas
         ask(replicas.nodes[..<replicas.holders], index, question, &scope)
-        participant.take(agreed, cutMs: cutMs, rounds[index].question, for: .own, &objects, &scope)
+        participant.begin(agreed, cutMs: cutMs, rounds[index].question, for: .own, &objects, &scope)
     }
 
     /// The node cannot be reached any more.
@@ -386,6 +435,26 @@ struct Purges: Sendable {
         for index in rounds.indices.reversed() where rounds[index].waiting.contains(node) {
             end(index, Obstacle(node: node, reason: .unreachable))
         }
+    }
+}
+
+extension Scope {
+    /// What is to go of a record; nil for nothing.
+    fileprivate func tombstone(in record: Record) -> PeerTombstone? {
+        guard let object = try? Object(decoding: record.value),
+            object.lifetime == .over || !retirable(in: object).isEmpty,
+            let key = (try? RecordKey.parseHead(record.key)) ?? nil
+        else { return nil }
+        let mark = object.mark(at: key.position)
+        return mark.isTombstone
+            ? PeerTombstone(key: PeerKey(key), mark: mark.value)
+            : PeerTombstone(living: PeerKey(key), mark: mark.value)
+    }
+
+    /// The actors of members that are gone which an object can do without.
+    func retirable(in object: Object) -> [Actor] {
+        guard bug == .retiresLiveActors else { return object.idleActors(of: routing.departed) }
+        return object.context.entries.map(\.actor).filter { routing.departed.contains($0.node) }
     }
 }
 

@@ -17,7 +17,7 @@ struct HintCache: Sendable {
         var size: Int
     }
 
-    struct Entry: Sendable {
+    struct KeyHints: Sendable {
         var copies: [Copy] = []
         /// The batch of the last change; 0 when it is as it was read.
         var batch: UInt64 = 0
@@ -34,7 +34,7 @@ struct HintCache: Sendable {
     private static let evictionStepsMax = 8
 
     /// Looked up by key and never iterated.
-    private var entries: [ObjectKey: Entry] = [:]
+    private var entries: [ObjectKey: KeyHints] = [:]
     /// The keys in the order in which they came, from `head` on.
     private var order: [ObjectKey] = []
     private var head = 0
@@ -44,9 +44,9 @@ struct HintCache: Sendable {
     var count: Int { entries.count }
     private var isFull: Bool { count >= Self.countMax || bytes >= Self.bytesMax }
 
-    subscript(key: ObjectKey) -> Entry? { entries[key] }
+    subscript(key: ObjectKey) -> KeyHints? { entries[key] }
 
-    mutating func insert(_ key: ObjectKey, _ entry: Entry, writtenBatch: UInt64) {
+    mutating func insert(_ key: ObjectKey, _ entry: KeyHints, writtenBatch: UInt64) {
         evict(writtenBatch: writtenBatch)
         bytes += entry.size
         if let replaced = entries.updateValue(entry, forKey: key) {
@@ -58,11 +58,11 @@ struct HintCache: Sendable {
 
     /// Works on an entry in place; nil, and nothing done, when the key is not held.
     mutating func update<Result>(
-        _ key: ObjectKey, _ body: (inout Entry) -> Result
+        _ key: ObjectKey, _ body: (inout KeyHints) -> Result
     ) -> Result? {
         guard let before = entries[key]?.size else { return nil }
         defer { bytes += (entries[key]?.size ?? 0) - before }
-        return body(&entries[key, default: Entry()])
+        return body(&entries[key, default: KeyHints()])
     }
 
     mutating func removeAll() { self = HintCache() }

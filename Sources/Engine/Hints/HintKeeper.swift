@@ -17,7 +17,7 @@ struct HintKeeper: Sendable {
     /// objects.
     private static let tasksMax = 65_536
     /// Bytes of the records among them, as of the values among those events.
-    private static let taskBytesMax = DataPlane.parkedBytesMax
+    private static let taskBytesMax = ShardSettings.parkedBytesMax
     /// Loads that are asked for again in one tick: more would only be refused again.
     private static let retriesMax = 256
     /// So often an account is stored that nothing changes: a later run counts on from there.
@@ -77,7 +77,7 @@ struct HintKeeper: Sendable {
     // MARK: Tasks
 
     /// Carries a task out, once it is known which hints the key has.
-    mutating func take(_ task: HintTask, _ key: ObjectKey, _ scope: inout Scope) {
+    mutating func carryOut(_ task: HintTask, _ key: ObjectKey, _ scope: inout Scope) {
         let partition = scope.routing.partition(of: key)
         guard cache[key] == nil else { return carryOut(task, key, partition, &scope) }
         guard loads.count < Self.tasksMax, loads.bytes < Self.taskBytesMax else {
@@ -86,7 +86,7 @@ struct HintKeeper: Sendable {
         if loads.join(key, task) { return }
         let targets = accounts.targets(in: partition)
         guard targets.isEmpty else { return load(key, targets, [task], &scope) }
-        cache.insert(key, HintCache.Entry(), writtenBatch: scope.batches.written)
+        cache.insert(key, HintCache.KeyHints(), writtenBatch: scope.batches.written)
         carryOut(task, key, partition, &scope)
     }
 
@@ -131,7 +131,7 @@ struct HintKeeper: Sendable {
         guard !isStale else {
             return load(loaded.key, accounts.targets(in: partition), loaded.tasks, &scope)
         }
-        var entry = HintCache.Entry()
+        var entry = HintCache.KeyHints()
         if case .values(let values) = result {
             for (target, value) in zip(loaded.targets, values) {
                 guard let value else { continue }
@@ -148,7 +148,7 @@ struct HintKeeper: Sendable {
         entry.batch = scope.batches.written
         cache.insert(loaded.key, entry, writtenBatch: scope.batches.written)
         settleStamps(of: loaded.key, partition, &scope)
-        for task in loaded.tasks { take(task, loaded.key, &scope) }
+        for task in loaded.tasks { carryOut(task, loaded.key, &scope) }
     }
 
     private func decode(
@@ -397,7 +397,7 @@ struct HintKeeper: Sendable {
     // MARK: Accounts and bounds
 
     /// What the node's storage says of earlier runs. Comes once, before everything else.
-    mutating func take(_ records: [HintAccountRecord], _ scope: inout Scope) {
+    mutating func start(with records: [HintAccountRecord], _ scope: inout Scope) {
         guard scope.bug != .forgetsHintsAtStart else { return }
         let partitions = scope.routing.partitioning.count
         for record in records where record.partition.index < partitions {
@@ -491,7 +491,7 @@ struct HintKeeper: Sendable {
         let dirtySinceMs = account.dirtySinceMs > 0 ? account.dirtySinceMs : scope.now.wallMs
         removeAll(target, partition, dirtySinceMs: dirtySinceMs, &scope)
         refuseUnanswered(target, partition, &scope)
-        scope.errands.append(.compareSoon(target, partition))
+        scope.errands.append(.healing(.compareSoon(target, partition)))
         scope.effects.append(
             .tellOfHints(.dropped(target, partition, records: account.records, past: bound)))
     }

@@ -13,18 +13,18 @@ internal import Records
 /// Confined to its shard.
 struct HintReceiver: Sendable {
     /// Chunks being merged or waiting for it: a few from each of some hundred holders.
-    private static let arrivalsMax = 512
+    private static let chunksMax = 512
     /// With fewer, there is room for all that some holders may have under way.
-    static let arrivalsFew = 64
+    static let chunksFew = 64
     /// Bytes of their records; as many as of values that wait for the disk otherwise.
-    private static let bytesMax = DataPlane.parkedBytesMax
+    private static let bytesMax = ShardSettings.parkedBytesMax
 
     /// From one fsync for chunks to the next. A disk that does little but sync keeps whoever writes
     /// to it waiting, and holders have enough under way to wait for this.
     private static let syncPauseNs: UInt64 = 25_000_000
 
     /// Not on the wire: the numbers only find what waits for a load.
-    private var arrivals = FlightTable<IncomingHandoff>(.handoff)
+    private var chunks = FlightTable<IncomingHandoff>(.handoff)
     /// Bytes of the records in them.
     private var bytes = 0
     /// Those that go on when background work may, in their order.
@@ -40,16 +40,16 @@ struct HintReceiver: Sendable {
         scope.mayWorkInBackground(orWakeAt: &wakeNs)
     }
 
-    mutating func take(
+    mutating func receive(
         _ id: UInt64, _ entries: [HandoffEntry], link: LinkID?, _ objects: inout ObjectStore,
         _ scope: inout Scope
     ) {
         let handoff = IncomingHandoff(link: link, id: id, entries: entries)
-        guard arrivals.count < Self.arrivalsMax, bytes < Self.bytesMax else {
+        guard chunks.count < Self.chunksMax, bytes < Self.bytesMax else {
             return scope.refuse(handoff, .overloaded)
         }
         bytes += handoff.bytes
-        waiting.append(arrivals.insert(handoff))
+        waiting.append(chunks.insert(handoff))
         goOn(&objects, &scope)
     }
 
@@ -62,20 +62,20 @@ struct HintReceiver: Sendable {
 
     /// Goes on with the chunks that wait, in turns, as far as background work may now.
     private mutating func goOn(_ objects: inout ObjectStore, _ scope: inout Scope) {
-        while let arrival = waiting.first, mayWork(&scope) {
+        while let chunk = waiting.first, mayWork(&scope) {
             waiting.removeFirst()
-            goOn(arrival, &objects, &scope)
+            goOn(chunk, &objects, &scope)
         }
     }
 
     /// Merges one object after the other, up to one whose own copy must be read first. Neighbours
     /// of it lie in the same block, so they are in memory when it is.
-    mutating func goOn(_ arrival: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope) {
-        guard var handoff = arrivals[arrival] else { return }
+    mutating func goOn(_ chunk: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope) {
+        guard var handoff = chunks[chunk] else { return }
         while handoff.next < handoff.entries.count {
             guard mayWork(&scope) else {
-                waiting.append(arrival)
-                return suspend(handoff, arrival)
+                waiting.append(chunk)
+                return suspend(handoff, chunk)
             }
             let entry = handoff.entries[handoff.next]
             let key = ObjectKey(entry.key)
@@ -84,9 +84,9 @@ struct HintReceiver: Sendable {
                 continue
             }
             guard let slot = objects.find(key, &scope) else {
-                suspend(handoff, arrival)
-                if !objects.park(.handoff(arrival), for: key, &scope) {
-                    interrupt(arrival, .overloaded, &scope)
+                suspend(handoff, chunk)
+                if !objects.park(.handoff(chunk), for: key, &scope) {
+                    interrupt(chunk, .overloaded, &scope)
                 }
                 return
             }
@@ -109,23 +109,23 @@ struct HintReceiver: Sendable {
             handoff.batch = max(handoff.batch, objects.cache[slot].batch)
             handoff.next += 1
         }
-        finish(handoff, arrival, &scope)
+        finish(handoff, chunk, &scope)
     }
 
-    private mutating func suspend(_ handoff: IncomingHandoff, _ arrival: UInt64) {
-        _ = arrivals.update(arrival) { $0 = handoff }
+    private mutating func suspend(_ handoff: IncomingHandoff, _ chunk: UInt64) {
+        _ = chunks.update(chunk) { $0 = handoff }
     }
 
-    private mutating func remove(_ arrival: UInt64) -> IncomingHandoff? {
-        guard let handoff = arrivals.remove(arrival) else { return nil }
+    private mutating func remove(_ chunk: UInt64) -> IncomingHandoff? {
+        guard let handoff = chunks.remove(chunk) else { return nil }
         bytes -= handoff.bytes
         return handoff
     }
 
     private mutating func finish(
-        _ handoff: IncomingHandoff, _ arrival: UInt64, _ scope: inout Scope
+        _ handoff: IncomingHandoff, _ chunk: UInt64, _ scope: inout Scope
     ) {
-        _ = remove(arrival)
+        _ = remove(chunk)
         // What the holder of a hint removes now may have counted for somebody's dw. Who has found a
         // difference removes nothing, and finds it again if it is lost.
         let hold = Hold(batch: handoff.batch, isDurable: handoff.isHint)
@@ -133,7 +133,7 @@ struct HintReceiver: Sendable {
             isSyncWanted = true
             syncIfDue(&scope)
         }
-        let isKeepingUp = arrivals.count < Self.arrivalsFew
+        let isKeepingUp = chunks.count < Self.chunksFew
         let window = isKeepingUp ? HintDelivery.windowBytesMax : HintDelivery.windowBytesMin
         let answer = PeerMessage.handedOver(
             id: handoff.id, windowBytes: UInt64(window), refused: handoff.refused)
@@ -160,12 +160,12 @@ struct HintReceiver: Sendable {
     /// The own copy of the object that is next cannot be had. One that is corrupt does not hold up
     /// the others.
     mutating func interrupt(
-        _ arrival: UInt64, _ refusal: PeerMessage.Refusal, _ scope: inout Scope
+        _ chunk: UInt64, _ refusal: PeerMessage.Refusal, _ scope: inout Scope
     ) {
         if refusal == .corrupt {
-            _ = arrivals.update(arrival) { $0.refuse(.unreadable) }
-            waiting.append(arrival)
-        } else if let handoff = remove(arrival) {
+            _ = chunks.update(chunk) { $0.refuse(.unreadable) }
+            waiting.append(chunk)
+        } else if let handoff = remove(chunk) {
             scope.refuse(handoff, refusal)
         }
     }
@@ -174,7 +174,7 @@ struct HintReceiver: Sendable {
     mutating func refuseAll(_ scope: inout Scope) {
         let all = waiting
         waiting = []
-        for arrival in all { interrupt(arrival, .epoch, &scope) }
+        for chunk in all { interrupt(chunk, .epoch, &scope) }
     }
 }
 

@@ -192,7 +192,7 @@ struct Intake: Sendable {
         // Before anything is answered: a refusal of the second would be taken for one of the first.
         let isNew =
             consistency.sequence == 0 || scope.bug == .takesTwice
-            || forwardsTaken.take(consistency.sequence, link, nowNs: scope.now.monotonicNs)
+            || forwardsTaken.insert(consistency.sequence, link, nowNs: scope.now.monotonicNs)
         guard isNew else { return }
         let isTooOld =
             scope.now.monotonicNs >= consistency.beginByNs && scope.bug != .beginsLate
@@ -243,7 +243,11 @@ struct Intake: Sendable {
         heavy.endTurn(nowNs: scope.now.monotonicNs)
     }
 
-    mutating func noteDiskCaughtUp(nowNs: UInt64) { heavy.noteDiskCaughtUp(nowNs: nowNs) }
+    /// See `ShardEvent.diskJudged`.
+    mutating func noteDisk(storingMax bytes: Int, _ scope: inout Scope) {
+        guard scope.work.noteDisk(storingMax: bytes) else { return }
+        heavy.noteDiskCaughtUp(nowNs: scope.now.monotonicNs)
+    }
 
     /// Whether a command has to wait for a transaction: then it is taken care of.
     ///
@@ -395,7 +399,7 @@ struct Intake: Sendable {
         _ scope: inout Scope
     ) {
         switch FlightKind(of: id) {
-        case .read: coordinator.take(.failed, of: id, by: node, &scope)
+        case .read: coordinator.noteAnswer(.failed, of: id, by: node, &scope)
         case .write:
             coordinator.failWrite(id, node, isNoReplica: refusal == .notReplica, &scope)
         case .forward: forwards.fail(id, node, refusal, &scope)
@@ -426,16 +430,33 @@ struct Intake: Sendable {
         forwards.noteClock(node, remoteNs: remoteNs, atNs: atNs)
     }
 
-    mutating func finishForward(
-        _ id: UInt64, _ node: NodeNumber, _ reply: [UInt8], _ scope: inout Scope
-    ) {
-        forwards.finish(id, node, reply, &scope)
-    }
-
-    mutating func noteEpoch(
-        _ id: UInt64, _ epoch: UInt64, by node: NodeNumber, _ scope: inout Scope
-    ) {
-        standing.note(id, epoch, by: node, &scope)
+    /// A peer answers what it was asked for the sake of a command.
+    @inline(__always)
+    mutating func noteAnswer(_ answer: PeerMessage, from node: NodeNumber, _ scope: inout Scope) {
+        switch answer {
+        case .same(let id): coordinator.noteAnswer(.same, of: id, by: node, &scope)
+        case .differs(let id, let record):
+            coordinator.noteAnswer(.differs(record), of: id, by: node, &scope)
+        case .wrote(let id, _) where FlightKind(of: id) == .read:
+            coordinator.noteAnswer(.repaired, of: id, by: node, &scope)
+        case .wrote(let id, let isDurable):
+            coordinator.noteWritten(id, by: node, isDurable: isDurable, &scope)
+        case .wroteBeside(let id, let isDurable, let wasKnown, let record):
+            coordinator.noteWritten(
+                id, by: node, isDurable: isDurable, wasKnown: wasKnown, beside: record, &scope)
+        case .forwarded(let id, let reply): forwards.finish(id, node, reply, &scope)
+        case .epochTold(let id, let epoch): standing.note(id, epoch, by: node, &scope)
+        case .refused(let id, let refusal):
+            if scope.bug == .countsRefusals {
+                coordinator.noteWritten(id, by: node, isDurable: true, &scope)
+            }
+            scope.noteRefusal(refusal, by: node)
+            fail(id, node, refusal, &scope)
+        // Others' answers, and questions.
+        case .handedOver, .hintsKept, .treeTold, .write, .check, .forward, .hint, .handoff,
+            .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
+            break
+        }
     }
 
     // MARK: Another placement

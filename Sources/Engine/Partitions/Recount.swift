@@ -78,20 +78,27 @@ struct Recount: Sendable {
         stored = [:]
     }
 
+    /// Whether nothing was found so far, nor stored meanwhile.
+    var isEmpty: Bool { segment == 0 && sum == .zero && stored.isEmpty }
+
     /// - Parameter set: gets each segment that is counted, but for those of a finer tree.
-    /// - Returns: those that cannot be read.
-    mutating func take(
-        _ records: [Record], _ next: [UInt8]?, _ partitioning: Partitioning,
-        _ set: (Int, KeySum) -> Void
-    ) -> [Record] {
+    /// - Returns: those that cannot be read, and whether any speaks of members that are gone.
+    mutating func count(
+        _ records: [Record], _ next: [UInt8]?, _ routing: Routing, _ set: (Int, KeySum) -> Void
+    ) -> (damaged: [Record], hasDeparted: Bool) {
+        let partitioning = routing.partitioning
         var damaged: [Record] = []
+        var hasDeparted = false
         var found = stored.filter { name, _ in
             next.map { name.lexicographicallyPrecedes($0) } ?? true
         }.sorted { $0.key.lexicographicallyPrecedes($1.key) }
         for record in records where stored[record.key] == nil {
-            let mark = Object.mark(of: record)
-            found.append((record.key, mark))
-            if mark == .none { damaged.append(record) }
+            guard let object = try? Object(decoding: record.value) else {
+                damaged.append(record)
+                continue
+            }
+            found.append((record.key, object.mark(at: RecordKey.position(of: record.key))))
+            hasDeparted = hasDeparted || !object.idleActors(of: routing.departed).isEmpty
         }
         let each = Segments.count(of: partitioning, scale: scale)
         let end =
@@ -113,7 +120,7 @@ struct Recount: Sendable {
         sum = sums[sums.count - 1]
         from = next ?? from
         forget()
-        return damaged
+        return (damaged, hasDeparted)
     }
 }
 

@@ -13,6 +13,8 @@ struct Routing: Sendable {
     private(set) var flushStamp: Timestamp
     /// Ascending.
     private(set) var members: [NodeNumber]
+    /// See `Topology.departed`. Looked up and never iterated.
+    private(set) var departed: Set<NodeNumber>
     private var table: PlacementTable
     /// Partitions on their way to other replicas. Ascending.
     private(set) var transfers: [Transfer]
@@ -35,6 +37,7 @@ struct Routing: Sendable {
         flushStamp = Timestamp(rawValue: topology.flushStamp)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
+        departed = topology.departed
         table = topology.placement
         transfers = topology.transfers
         fences = topology.fences
@@ -55,6 +58,8 @@ struct Routing: Sendable {
         var given: [PartitionID] = []
         /// Partitions whose keys this node is to keep, and did not. Ascending.
         var taken: [PartitionID] = []
+        /// Whether somebody is no member any more.
+        var hasDepartures = false
 
         func concerns(_ partition: PartitionID) -> Bool { partitions[partition.index] }
 
@@ -81,10 +86,13 @@ struct Routing: Sendable {
         for partition in given { isChanged[partition.index] = true }
         let taken = topology.transfers.filter { $0.companion == node }.map(\.partition)
             .filter { !holders(of: $0).contains(node) }
+        let departedCount = departed.count
+        departed = topology.departed
         let change = Change(
             isFlush: stamp > flushStamp, isEmpty: !isChanged.contains(true),
             partitioning: after.partitioning, partitions: isChanged,
-            isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken)
+            isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken,
+            hasDepartures: departed.count > departedCount)
         transfers = topology.transfers
         fences = topology.fences
         // Whoever is a fallback may be another one where the primaries are the same.
@@ -230,12 +238,14 @@ struct Routing: Sendable {
         verdicts[index] = liveness
     }
 
+    @inline(__always)
     func liveness(of node: NodeNumber) -> Liveness {
         let index = Int(node.rawValue)
         return index < verdicts.count ? verdicts[index] : .alive
     }
 
     /// Whether a message to the node may be answered: the connection is open, and it is not dead.
+    @inline(__always)
     func canReach(_ node: NodeNumber) -> Bool {
         let index = Int(node.rawValue)
         return index < isLinked.count && isLinked[index] && liveness(of: node) != .dead

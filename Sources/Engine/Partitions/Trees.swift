@@ -53,6 +53,12 @@ struct Trees: Sendable {
     private var suspected: [PartitionID] = []
     /// How long a partition is not suspected again. Looked up and never iterated.
     private var trusts: [PartitionID: (untilNs: UInt64, restNs: UInt64)] = [:]
+    /// Partitions in which the disk has damaged blocks, and that were not read since.
+    private var damaged: [PartitionID] = []
+    /// Since when the one that is counted has been, where it is one of these.
+    private var lookingSinceNs: UInt64?
+    /// From when to when such partitions were read last. Looked up and never iterated.
+    private var lookedOver: [PartitionID: ClosedRange<UInt64>] = [:]
 
     init(_ partitioning: Partitioning, loop: Int, loops: Int) {
         self.partitioning = partitioning
@@ -62,7 +68,7 @@ struct Trees: Sendable {
     }
 
     /// What a start has found.
-    mutating func take(_ found: [SumTree]) {
+    mutating func start(with found: [SumTree]) {
         trees = found
         // Those of others are theirs.
         for index in trees.indices where index % loops != loop {
@@ -77,6 +83,9 @@ struct Trees: Sendable {
     subscript(partition: PartitionID) -> SumTree? {
         trees[partition.index].isKnown ? trees[partition.index] : nil
     }
+
+    /// The same whether it is known or not: good enough to tell where there are many keys.
+    func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
 
     /// The next segments of the partition that have tombstones, from a record key on, as a range
     /// of record keys; nil where there are none.
@@ -173,6 +182,16 @@ struct Trees: Sendable {
         trusts[partition] = (nowNs + trust.restNs, min(2 * trust.restNs, restNsMax))
     }
 
+    /// The disk has damaged blocks of the partition: it is read as soon as may be.
+    mutating func lookOver(_ partition: PartitionID) {
+        if !damaged.contains(partition) { damaged.append(partition) }
+    }
+
+    /// From when to when that was done; nil where it was not, or the tree is in doubt again.
+    func lookedOverNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
+        trees[partition.index].isKnown ? lookedOver[partition] : nil
+    }
+
     /// All that is stored is deleted in this pass's batch.
     mutating func dropAll(_ partitioning: Partitioning) {
         self.partitioning = partitioning
@@ -249,8 +268,12 @@ struct Trees: Sendable {
     /// Goes on counting a partition whose tree is not known, as far as background work may.
     mutating func tick(_ wakeNs: inout UInt64, _ scope: inout Scope) {
         if recount == nil {
+            lookingSinceNs = nil
             if let next = uncounted.first {
                 recount = makeRecount(of: next)
+            } else if let next = damaged.popLast() {
+                recount = makeRecount(of: next)
+                lookingSinceNs = scope.now.monotonicNs
             } else if let (next, scale) = nextToRefine(scope) {
                 recount = makeRecount(of: next, scale: scale)
             } else if let next = suspected.popLast() ?? nextToScrub(scope) {
@@ -316,29 +339,22 @@ struct Trees: Sendable {
             return true
         }
         scope.pay(for: records)
-        let each = Segments.count(of: partitioning, scale: trees[partition.index].scale)
         let isOver = next == nil
         let wasKnown = trees[partition.index].isKnown
-        var corrections = 0
-        var hasLost = false
-        let damaged = recount?.take(records, next, partitioning) { segment, sum in
-            let known = trees[partition.index][segment]
-            guard known != sum else { return }
-            trees[partition.index].set(sum, of: segment, of: each)
-            corrections += 1
-            hasLost = hasLost || known != .zero
-        }
-        for record in damaged ?? [] { scope.restore(record) }
-        if wasKnown, corrections > 0 {
-            scope.counters.segmentsCorrected += UInt64(corrections)
-            whole.append(partition)
-            scope.batches.noteStore()
-        }
+        // Thousands of leaves would be held against nothing.
+        let isEmpty =
+            isOver && records.isEmpty && trees[partition.index].leaves.isEmpty
+            && recount?.isEmpty ?? false
+        var hasLost = !isEmpty && count(records, next, of: partition, &scope)
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
-        if hasLost { scope.errands.append(.readAnew(partition)) }
+        if hasLost { scope.errands.append(.healing(.readAnew(partition))) }
         guard isOver else { return true }
         recount = nil
+        if let sinceNs = lookingSinceNs {
+            lookedOver[partition] = sinceNs...max(sinceNs, scope.now.monotonicNs)
+            scope.errands.append(.healing(.lookedOver(partition)))
+        }
         if var finer, wasKnown, !mustRecount {
             finer.cutMs = trees[partition.index].cutMs
             trees[partition.index] = finer
@@ -356,5 +372,30 @@ struct Trees: Sendable {
         scope.batches.noteStore()
         scope.counters.treesCounted += 1
         return true
+    }
+
+    /// Makes the leaves what was read; returns whether the tree spoke of something that is not
+    /// there.
+    private mutating func count(
+        _ records: [Record], _ next: [UInt8]?, of partition: PartitionID, _ scope: inout Scope
+    ) -> Bool {
+        let each = Segments.count(of: partitioning, scale: trees[partition.index].scale)
+        var corrections = 0
+        var hasLost = false
+        let found = recount?.count(records, next, scope.routing) { segment, sum in
+            let known = trees[partition.index][segment]
+            guard known != sum else { return }
+            trees[partition.index].set(sum, of: segment, of: each)
+            corrections += 1
+            hasLost = hasLost || known != .zero
+        }
+        for record in found?.damaged ?? [] { scope.restore(record) }
+        if found?.hasDeparted ?? false { scope.errands.append(.healing(.departedFound(partition))) }
+        if trees[partition.index].isKnown, corrections > 0 {
+            scope.counters.segmentsCorrected += UInt64(corrections)
+            whole.append(partition)
+            scope.batches.noteStore()
+        }
+        return hasLost
     }
 }

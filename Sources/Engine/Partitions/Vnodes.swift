@@ -17,16 +17,26 @@ private struct Vnode: Sendable {
     /// By how much the keys with a value have become more or fewer since the start or the last
     /// flush. Those past their deadlines count until the sweeper comes.
     var keyChange = 0
+    /// How many there were before that; nil until the disk has been counted.
+    var keysBefore: Int?
     /// When they expire.
     var deadlines: DeadlineTally
-    /// The deadlines that have come and gone while the disk is being counted; nil while it is not.
-    var recount: DeadlineTally?
+    /// While the disk is being counted: `keyChange` when that began, and the deadlines that have
+    /// come and gone since.
+    var recount: (keyChange: Int, deadlines: DeadlineTally)?
 
     init(nowMs: UInt64) { deadlines = DeadlineTally(nowMs: nowMs) }
 
+    /// One whose records are deleted in this batch: nothing needs no counting.
+    init(droppedIn batch: UInt64, nowMs: UInt64) {
+        self.init(nowMs: nowMs)
+        stage = .dropping(batch: batch)
+        keysBefore = 0
+    }
+
     mutating func noteDeadline(_ change: Int, at deadlineMs: UInt64) {
         deadlines.add(change, at: deadlineMs)
-        recount?.add(change, at: deadlineMs)
+        recount?.deadlines.add(change, at: deadlineMs)
     }
 }
 
@@ -41,9 +51,7 @@ public struct Vnodes: Sendable {
 
     /// All that is stored is deleted in this batch.
     mutating func dropAll(_ partitioning: Partitioning, batch: UInt64, nowMs: UInt64) {
-        vnodes = []
-        open(partitioning, nowMs)
-        for index in vnodes.indices { vnodes[index].stage = .dropping(batch: batch) }
+        vnodes = Array(repeating: Vnode(droppedIn: batch, nowMs: nowMs), count: partitioning.count)
         areDropping = true
     }
 
@@ -52,8 +60,7 @@ public struct Vnodes: Sendable {
         _ partition: PartitionID, _ partitioning: Partitioning, batch: UInt64, nowMs: UInt64
     ) {
         open(partitioning, nowMs)
-        vnodes[partition.index] = Vnode(nowMs: nowMs)
-        vnodes[partition.index].stage = .dropping(batch: batch)
+        vnodes[partition.index] = Vnode(droppedIn: batch, nowMs: nowMs)
         areDropping = true
     }
 
@@ -88,9 +95,34 @@ public struct Vnodes: Sendable {
     /// The sum of all changes.
     public var sum: Int { vnodes.reduce(0) { $0 + $1.keyChange } }
 
-    /// When the partition's keys expire; before it was counted, those written since the start.
-    public func deadlines(of partition: PartitionID) -> DeadlineTally? {
-        partition.index < vnodes.count ? vnodes[partition.index].deadlines : nil
+    /// Whether it is known how many keys the partition has.
+    public func hasCounted(_ partition: PartitionID) -> Bool {
+        partition.index < vnodes.count && vnodes[partition.index].keysBefore != nil
+    }
+
+    /// Whether keys came or went since counting began: a scan may have seen them, or not.
+    public func isCountBlurred(_ partition: PartitionID) -> Bool {
+        guard partition.index < vnodes.count else { return true }
+        return vnodes[partition.index].recount?.keyChange != vnodes[partition.index].keyChange
+    }
+
+    /// The keys of these partitions. Those that were counted since the start speak for the others.
+    public func count(_ partitions: [PartitionID], nowMs: UInt64) -> KeyCount {
+        var count = KeyCount(partitionsHeld: partitions.count)
+        var leftMs = 0.0
+        for partition in partitions where partition.index < vnodes.count {
+            let vnode = vnodes[partition.index]
+            let sums = vnode.deadlines.sums(nowMs: nowMs)
+            count.change += vnode.keyChange
+            count.expired += sums.expired
+            count.expiring += sums.expiring
+            leftMs += sums.leftMs
+            guard let keys = vnode.keysBefore else { continue }
+            count.counted += keys
+            count.partitionsCounted += 1
+        }
+        count.leftMs = Int(min(max(leftMs, 0), Double(1 << 62)))
+        return count
     }
 
     private mutating func open(_ partitioning: Partitioning, _ nowMs: UInt64) {
@@ -109,19 +141,20 @@ public struct Vnodes: Sendable {
         if case .until(let deadlineMs) = new { vnodes[partition].noteDeadline(1, at: deadlineMs) }
     }
 
-    /// - Parameter found: when the partition's keys expire, as the disk has it. Nil: that will be
-    ///   read now, and all is there that was stored so far.
+    /// - Parameter found: see `ShardEvent.counted`.
     mutating func recount(
-        _ partition: PartitionID, _ partitioning: Partitioning, _ found: DeadlineTally?,
-        nowMs: UInt64
+        _ partition: PartitionID, _ partitioning: Partitioning, _ found: KeyCensus?, nowMs: UInt64
     ) {
         open(partitioning, nowMs)
-        guard var deadlines = found else {
-            vnodes[partition.index].recount = DeadlineTally(nowMs: nowMs)
+        let index = partition.index
+        guard let found else {
+            vnodes[index].recount = (vnodes[index].keyChange, DeadlineTally(nowMs: nowMs))
             return
         }
-        guard let changes = vnodes[partition.index].recount.take() else { return }
-        deadlines.add(changes)
-        vnodes[partition.index].deadlines = deadlines
+        // Not where it was dropped meanwhile.
+        guard let meanwhile = vnodes[index].recount.take() else { return }
+        vnodes[index].keysBefore = found.live - meanwhile.keyChange
+        vnodes[index].deadlines = found.deadlines
+        vnodes[index].deadlines.add(meanwhile.deadlines)
     }
 }

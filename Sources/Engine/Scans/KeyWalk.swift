@@ -69,7 +69,7 @@ public struct KeyWalk: Sendable {
     public var first: Step { .read(scan) }
 
     /// Takes the page that was asked for.
-    public mutating func take(_ answer: ScanAnswer) -> Step {
+    public mutating func notePage(_ answer: ScanAnswer) -> Step {
         guard case .page(let page) = answer else { return .end(answer.reply) }
         switch aim {
         case .page: return .end(answer.reply)

@@ -29,7 +29,7 @@ public struct PageReader {
     public mutating func noteDamage() { page.isDamaged = true }
 
     /// Returns false when the page is full: it ends before this record.
-    public mutating func take(_ recordKey: [UInt8], _ record: [UInt8]) -> Bool {
+    public mutating func add(_ recordKey: [UInt8], _ record: [UInt8]) -> Bool {
         // Nil for records of other kinds, which belong to the head before them.
         guard let key = try? RecordKey.parseHead(recordKey) else { return true }
         let isFull =

@@ -72,8 +72,8 @@ public struct ScanRound: Sendable {
     public mutating func apply(_ event: Event, into effects: inout [Effect]) {
         guard !isOver else { return }
         switch event {
-        case .told(let answer): take(answer, into: &effects)
-        case .looked(let key, let reply): take(key, reply, into: &effects)
+        case .told(let answer): noteAnswer(answer, into: &effects)
+        case .looked(let key, let reply): noteAnswer(key, reply, into: &effects)
         }
     }
 
@@ -86,7 +86,7 @@ public struct ScanRound: Sendable {
         }
     }
 
-    private mutating func take(_ answer: ScanAnswer, into effects: inout [Effect]) {
+    private mutating func noteAnswer(_ answer: ScanAnswer, into effects: inout [Effect]) {
         guard merged == nil else { return }
         underWay -= 1
         switch answer {
@@ -116,7 +116,7 @@ public struct ScanRound: Sendable {
         if looksUnderWay == 0 { end(.page(page), into: &effects) }
     }
 
-    private mutating func take(_ key: [UInt8], _ reply: Reply, into effects: inout [Effect]) {
+    private mutating func noteAnswer(_ key: [UInt8], _ reply: Reply, into effects: inout [Effect]) {
         looksUnderWay -= 1
         if reply.isError { return end(.failed(reply), into: &effects) }
         if reply == .integer(1) { merged?.keys.append(key) }

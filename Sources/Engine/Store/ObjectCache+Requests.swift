@@ -37,11 +37,6 @@ extension ObjectCache.Slot {
         return wasContested
     }
 
-    /// See `ObjectStore.isTombstone`.
-    func isTombstone(_ value: UInt64) -> Bool {
-        mark == KeyMark(value: value, isTombstone: true) && isIdle
-    }
-
     /// Whether no request works on what is held of the key.
     var isIdle: Bool { reader == 0 && overwriter == 0 && !isContested && !isStandIn }
 

@@ -1,3 +1,4 @@
+internal import AntiEntropy
 internal import Causality
 internal import Essentials
 internal import Objects
@@ -40,6 +41,10 @@ extension ObjectStore {
         return object.forgetEntries(untilMs: cutMs, notIn: look(at: slot) { $0.context })
     }
 
-    /// Whether the object in `slot` is the tombstone with this mark, and nobody works on it.
-    func isTombstone(_ mark: UInt64, slot: Int) -> Bool { cache[slot].isTombstone(mark) }
+    /// Whether the object in `slot` is as the leader of a purge has it, and nobody works on it.
+    func holds(_ tombstone: PeerTombstone, slot: Int) -> Bool {
+        cache[slot].isIdle
+            && cache[slot].mark
+                == KeyMark(value: tombstone.treeMark, isTombstone: !tombstone.livesOn)
+    }
 }

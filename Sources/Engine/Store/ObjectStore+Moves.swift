@@ -1,4 +1,5 @@
 internal import AntiEntropy
+internal import Causality
 internal import Essentials
 internal import Placement
 internal import Records
@@ -8,7 +9,7 @@ extension ObjectStore {
     private static let sweptPerTick = 32_768
 
     /// This node is to keep these partitions.
-    mutating func take(_ partitions: [PartitionID], _ scope: inout Scope) {
+    mutating func gain(_ partitions: [PartitionID], _ scope: inout Scope) {
         let partitions = partitions.filter(scope.isOfThisShard)
         guard !partitions.isEmpty else { return }
         // What may be left of an earlier time was not kept up to date since.
@@ -28,9 +29,28 @@ extension ObjectStore {
         drop(partitions, &scope)
     }
 
+    /// The cluster was flushed: what this shard holds goes, in one batch.
+    mutating func dropFlushed(_ scope: inout Scope) {
+        let flushStamp = scope.routing.flushStamp
+        scope.dots.pass(flushStamp)
+        dropAll(&scope)
+        // Past all epochs that were given out: a flush by a wrong clock does not move them.
+        let usedMs = min(flushStamp.wallMs, max(scope.dots.epochCeilingMs, 1) - 1)
+        scope.dots.moveHorizon(
+            pastEpochMs: usedMs, hasForgotten: false, scope.now, into: &scope.effects)
+        scope.batches.noteStore()
+        let (partitioning, settings) = (scope.routing.partitioning, scope.settings)
+        for partition in partitioning.all where scope.isOfThisShard(partition) {
+            scope.effects.append(.write(RecordKey.deletion(of: partition, partitioning)))
+        }
+        let mark = FlushMark(
+            shard: settings.shard, shards: settings.shards, stamp: flushStamp.rawValue)
+        scope.effects.append(.write(.put(.meta, key: mark.key, value: mark.value)))
+    }
+
     /// What a start has found.
-    mutating func take(_ found: [SumTree]) {
-        trees.take(found)
+    mutating func start(with found: [SumTree]) {
+        trees.start(with: found)
         mayHoldOthers = true
     }
 
@@ -56,11 +76,5 @@ extension ObjectStore {
             scope.routing.holders(of: $0).contains(scope.routing.node)
         }
         sweepMemory(Self.sweptPerTick) { !areHeld[partitioning.partition(of: $0).index] }
-    }
-}
-
-extension Scope {
-    fileprivate func isOfThisShard(_ partition: PartitionID) -> Bool {
-        partition.index % settings.shards == settings.shard
     }
 }

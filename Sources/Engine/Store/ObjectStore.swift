@@ -214,7 +214,7 @@ struct ObjectStore: Sendable {
         scope.batches.noteStore()
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
         let after = cache.look(slot) { $0.object.lifetime }
-        if after != before {
+        if after != before, scope.bug != .countsMissMerges || given == nil {
             // Whoever comes first to what is past its deadline: the sweeper, or another write.
             if case .until(let deadlineMs) = before, deadlineMs <= scope.now.wallMs {
                 scope.counters.expirations += 1
@@ -398,6 +398,15 @@ struct ObjectStore: Sendable {
         scope.effects.append(.write(.delete(.objects, key: name)))
     }
 
+    /// Takes actors of members that are gone out of the context in `slot`: all replicas do.
+    mutating func retireDeparted(slot: Int, _ scope: inout Scope) {
+        let (before, actors) = look(at: slot) { ($0.lifetime, scope.retirable(in: $0)) }
+        guard !actors.isEmpty else { return }
+        scope.counters.actorsRetired += UInt64(actors.count)
+        cache[slot].object.retire(actors)
+        store(slot: slot, before: before, &scope)
+    }
+
     /// Merges what a replica that has purged more holds of the key, and drops what is not known to
     /// it, and older than its cut. Not of a tombstone, which that one may have missed: it does no
     /// harm, and goes as others do. Returns false where somebody works on the object.
@@ -525,7 +534,7 @@ struct ObjectStore: Sendable {
     }
 
     mutating func recount(
-        _ partition: PartitionID, _ found: DeadlineTally?, _ scope: inout Scope
+        _ partition: PartitionID, _ found: KeyCensus?, _ scope: inout Scope
     ) {
         vnodes.recount(partition, scope.routing.partitioning, found, nowMs: scope.now.wallMs)
     }

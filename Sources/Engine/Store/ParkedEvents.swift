@@ -8,6 +8,22 @@ internal import Records
 ///
 /// One load a key is under way at a time, however many wait for it. An event waits no longer than
 /// somebody waits for its outcome: a disk that hangs must not fill the memory.
+///
+/// A request carries what is left of its sender's patience, and a replica counts it from the
+/// request's arrival. What comes to its turn later is dropped and answered with `late`, which to
+/// the coordinator is one more replica that has not done it. That saves the work where it is
+/// scarce: a replica behind its disk would else serve only requests that have timed out already.
+///
+/// A late write is applied all the same when its object is in memory, since the costly part is
+/// done then and the replicas are equal sooner. Otherwise it is dropped as a whole, and safely: its
+/// coordinator has counted this replica as failed, so the write is there as a hint, or comes by a
+/// repair.
+///
+/// Hints are wanted however late they come, so they carry no patience. A coordinator that gives up
+/// on a fallback keeps the hint itself, but one that the fallback has taken meanwhile is a second
+/// copy, and brings its target the write even if the coordinator does not come back. A chunk that
+/// is handed over late is merged all the same: its holder offers it again, and then has less to
+/// offer.
 struct ParkedEvents: Sendable {
     enum Event: Sendable {
         case request(Request)

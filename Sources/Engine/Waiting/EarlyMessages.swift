@@ -36,7 +36,7 @@ struct EarlyMessages: Sendable {
 
     /// Lets a message wait for a later topology; false where that cannot help it, or too much
     /// waits.
-    mutating func take(
+    mutating func holds(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
         _ scope: inout Scope
     ) -> Bool {

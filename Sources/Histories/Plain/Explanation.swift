@@ -32,7 +32,7 @@ struct Explanation {
     }
 
     /// What has been decided: which commands are done, and what is there.
-    private struct Node: Hashable {
+    private struct SearchState: Hashable {
         /// A bit for each step, and one for each option behind them.
         var done: [UInt64]
         var pending: [Pending] = []
@@ -73,8 +73,8 @@ struct Explanation {
     /// Values that some command brings along, or has shown.
     private var bases: Range<Int> = 0..<0
     private var stepsLeft: Int
-    private var visited: Set<Node> = []
-    private var furthest: Node
+    private var visited: Set<SearchState> = []
+    private var furthest: SearchState
 
     /// - Parameter options: what may have taken effect or not.
     init(_ model: PlainModel, steps: [Step], options: [Step], seesApart: Bool = false) {
@@ -83,7 +83,8 @@ struct Explanation {
         self.options = options
         self.seesApart = seesApart
         stepsLeft = model.rules.stepsMax
-        furthest = Node(done: Array(repeating: 0, count: (steps.count + options.count) / 64 + 1))
+        furthest = SearchState(
+            done: Array(repeating: 0, count: (steps.count + options.count) / 64 + 1))
         for step in steps + options {
             if let value = step.call.command.literal { _ = self.model.values.number(of: value) }
             // To nothing.
@@ -132,7 +133,7 @@ struct Explanation {
     }
 
     /// Whether some step has yet to see a value that is gone for good.
-    private func isHopeless(_ node: Node, after state: KeyState) -> Bool {
+    private func isHopeless(_ node: SearchState, after state: KeyState) -> Bool {
         guard let value = state.value, node.state.value != value,
             let waiting = readers[value], let sources = writers[value],
             sources.allSatisfy({ node.isDone($0) })
@@ -144,7 +145,7 @@ struct Explanation {
 
     // MARK: One step further
 
-    private mutating func expand(_ node: Node, onto stack: inout [Node]) {
+    private mutating func expand(_ node: SearchState, onto stack: inout [SearchState]) {
         let (candidates, boundNs) = candidates(of: node)
         stepsLeft -= 1 + candidates.count
         // A command that sees what is there and changes nothing goes first: whatever else may
@@ -156,7 +157,7 @@ struct Explanation {
             }
         }
         pushOptions(node, boundNs, onto: &stack)
-        var atOnce: [Node] = []
+        var atOnce: [SearchState] = []
         for step in candidates.sorted(by: { steps[$0].call.endNs > steps[$1].call.endNs }) {
             if let place = node.pending.firstIndex(where: { $0.step == step }) {
                 carryOut(node, pendingAt: place, onto: &atOnce)
@@ -169,7 +170,7 @@ struct Explanation {
     }
 
     /// What may come next: called before any other open command was answered.
-    private func candidates(of node: Node) -> (steps: [Int], boundNs: Int64) {
+    private func candidates(of node: SearchState) -> (steps: [Int], boundNs: Int64) {
         var boundNs = Int64.max
         var open: [Int] = []
         var index = node.first
@@ -187,13 +188,13 @@ struct Explanation {
         return (candidates, boundNs)
     }
 
-    private func isPending(_ step: Int, _ node: Node) -> Bool {
+    private func isPending(_ step: Int, _ node: SearchState) -> Bool {
         node.pending.contains { $0.step == step }
     }
 
-    private func push(_ node: Node, onto stack: inout [Node]) { stack.append(node) }
+    private func push(_ node: SearchState, onto stack: inout [SearchState]) { stack.append(node) }
 
-    private func finished(_ step: Int, _ node: Node, in state: KeyState) -> Node {
+    private func finished(_ step: Int, _ node: SearchState, in state: KeyState) -> SearchState {
         var next = node
         next.finish(step)
         next.doneCount += 1
@@ -205,8 +206,9 @@ struct Explanation {
 
     /// A command looks at what is there, and writes at once or later.
     private mutating func look(
-        _ step: Int, _ node: Node, canWait: Bool, _ boundNs: Int64, _ atOnce: inout [Node],
-        onto stack: inout [Node]
+        _ step: Int, _ node: SearchState, canWait: Bool, _ boundNs: Int64,
+        _ atOnce: inout [SearchState],
+        onto stack: inout [SearchState]
     ) {
         let call = steps[step].call
         lookAhead(step, node, boundNs, onto: &stack)
@@ -241,7 +243,7 @@ struct Explanation {
 
     /// A command sees some of the increments that are under way, and others of them later or never.
     private mutating func lookAhead(
-        _ step: Int, _ node: Node, _ boundNs: Int64, onto stack: inout [Node]
+        _ step: Int, _ node: SearchState, _ boundNs: Int64, onto stack: inout [SearchState]
     ) {
         let call = steps[step].call
         guard !call.command.isBlind else { return }
@@ -278,7 +280,7 @@ struct Explanation {
         var amount: Decimal
     }
 
-    private func additions(underWayIn node: Node, _ boundNs: Int64) -> [Addition] {
+    private func additions(underWayIn node: SearchState, _ boundNs: Int64) -> [Addition] {
         var additions: [Addition] = []
         for pending in node.pending {
             guard case .add(let amount, _) = pending.effect else { continue }
@@ -302,7 +304,7 @@ struct Explanation {
     }
 
     private mutating func carryOut(
-        _ node: Node, pendingAt place: Int, onto nodes: inout [Node]
+        _ node: SearchState, pendingAt place: Int, onto nodes: inout [SearchState]
     ) {
         guard node.pending[place].seen.allSatisfy({ node.isDone($0) }) else { return }
         let (step, effect) = (node.pending[place].step, node.pending[place].effect)
@@ -321,7 +323,7 @@ struct Explanation {
     // MARK: What may have happened or not
 
     private mutating func pushOptions(
-        _ node: Node, _ boundNs: Int64, onto stack: inout [Node]
+        _ node: SearchState, _ boundNs: Int64, onto stack: inout [SearchState]
     ) {
         for index in options.indices.reversed() {
             let place = steps.count + index
@@ -346,7 +348,7 @@ struct Explanation {
     }
 
     /// Whether the option was to happen before something that has happened.
-    private func isOver(_ call: PlainModel.Call, _ node: Node) -> Bool {
+    private func isOver(_ call: PlainModel.Call, _ node: SearchState) -> Bool {
         guard call.endNs < .max, let last = steps.indices.last(where: { node.isDone($0) })
         else { return false }
         return steps[last].call.calledNs > call.endNs

@@ -109,12 +109,12 @@ struct Switchboard: Sendable {
         case .received(let connection, let bytes): receive(connection, bytes)
         case .lost(let connection, let reason):
             let loss = pool.lost(connection, reason, &scope)
-            if let loss { take(loss) }
+            if let loss { noteLoss(loss) }
         case .woken: break
         case .closed: isClosed = true
         }
         ring()
-        for loss in pool.settle(&scope) { take(loss) }
+        for loss in pool.settle(&scope) { noteLoss(loss) }
         sendWaiting()
         tidy()
         if isClosed, calls.isEmpty { stop() }
@@ -211,10 +211,10 @@ struct Switchboard: Sendable {
             guard let call = calls[id] else { continue }
             fail(id, on: connection, ClientError(node: text, isRead: call.command.isRead))
         }
-        if let loss { take(loss) }
+        if let loss { noteLoss(loss) }
     }
 
-    private mutating func take(_ loss: Pool.Loss) {
+    private mutating func noteLoss(_ loss: Pool.Loss) {
         for id in loss.calls {
             guard let call = calls[id] else { continue }
             fail(id, on: loss.connection, error(loss.error.code, loss.error.message, call))

@@ -22,7 +22,7 @@ final class NetworkLoop {
     func run() {
         apply(.woken)
         while !isOver {
-            for message in inbox.take() { take(message) }
+            for message in inbox.take() { receive(message) }
             if switchboard.wakeNs <= monotonicNs() { apply(.woken) }
             for socket in sockets { socket.flush() }
             if !isOver { sleep() }
@@ -31,7 +31,7 @@ final class NetworkLoop {
         for closer in closers { closer.resume() }
     }
 
-    private func take(_ message: Inbox.Message) {
+    private func receive(_ message: Inbox.Message) {
         switch message {
         case .call(let id, let command, let deadlineNs, let answer):
             answers[id] = answer

@@ -40,7 +40,7 @@ struct ClockPeer: Sendable {
     }
 
     /// It has said something.
-    mutating func take(_ message: ClockMessage, nowNs: UInt64) {
+    mutating func receive(_ message: ClockMessage, nowNs: UInt64) {
         let theirNs = Int64(message.monotonicNs)
         if message.echoNs > 0, message.echoNs <= nowNs {
             measure(theirNs, sentNs: message.echoNs, nowNs: nowNs)

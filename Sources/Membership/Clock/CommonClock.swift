@@ -178,7 +178,7 @@ public struct CommonClock: Sendable {
     ) {
         guard let index = peers.firstIndex(where: { $0.node == peer }) else { return }
         hasContact = true
-        peers[index].take(message, nowNs: now.monotonicNs)
+        peers[index].receive(message, nowNs: now.monotonicNs)
         if !isShared || now.monotonicNs < formingUntilNs { adjust(now: now, into: &effects) }
         guard message.echoNs == 0 else { return }
         effects.append(.answer(self.message(now: now, echoNs: message.monotonicNs)))

@@ -107,7 +107,7 @@ final class ControlShell {
         clock.apply(.linkOpened(node))
     }
 
-    private func take(_ notices: [AddressNotice], from node: NodeNumber, _ link: LinkID) {
+    private func noteAddresses(_ notices: [AddressNotice], from node: NodeNumber, _ link: LinkID) {
         let (found, passedOn) = services.addresses.heard(notices, from: node)
         for node in found { services.look(for: node) }
         if link.rawValue != 0 {
@@ -145,7 +145,7 @@ final class ControlShell {
         } else if case .clock(let message) = message {
             if let node { clock.apply(.received(message, from: node), on: link) }
         } else if case .addresses(let notices) = message {
-            if let node { take(notices, from: node, link) }
+            if let node { noteAddresses(notices, from: node, link) }
         } else if let node {
             guard queue.count < Self.backlogMax else { return }
             apply(.received(message, from: node))

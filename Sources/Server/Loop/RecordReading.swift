@@ -103,11 +103,3 @@ enum RecordReading {
         return bytes
     }
 }
-
-extension ReadOutcome {
-    /// Bytes of all records.
-    fileprivate var size: Int {
-        guard case .values(let values) = self else { return 0 }
-        return values.reduce(0) { $0 + ($1?.count ?? 0) }
-    }
-}

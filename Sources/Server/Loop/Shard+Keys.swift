@@ -54,7 +54,7 @@ extension Shard: KeyHost {
     func countHeld(_ done: @escaping (KeyCount) -> Void) {
         let done = Confined(done, to: loop)
         services.gather(origin: index, { $0.ledKeyCount }) { _, parts in
-            done.value(parts.reduce(into: KeyCount()) { $0.add($1) })
+            done.value(parts.reduce(into: KeyCount.none) { $0.add($1) })
         }
     }
 
@@ -92,7 +92,7 @@ extension KeyScan {
             var (key, bytes): ([UInt8], [UInt8]) = ([], [])
             key.append(contentsOf: recordKey)
             bytes.append(contentsOf: record)
-            return reader.take(key, bytes)
+            return reader.add(key, bytes)
         }
         return reader.page
     }

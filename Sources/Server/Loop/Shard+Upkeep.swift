@@ -8,29 +8,23 @@ extension Shard: UpkeepHost {
 
     /// Of all partitions that this shard holds.
     var keyCount: KeyCount {
-        census.count(self, nowMs: services.clock.nowMs()) { _ in true }
+        vnodes.count(topology.partitioning.all.filter(owns), nowMs: services.clock.nowMs())
     }
 
     /// Of those that the node speaks for: what DBSIZE and INFO add up over the members.
     var ledKeyCount: KeyCount {
-        census.count(self, nowMs: services.clock.nowMs()) { self.keyReader.leads($0) }
+        let led = topology.partitioning.all.filter { owns($0) && keyReader.leads($0) }
+        return vnodes.count(led, nowMs: services.clock.nowMs())
     }
 
     func owns(_ partition: PartitionID) -> Bool {
         services.shard(of: partition) == index && topology.holders(of: partition).contains(number)
     }
 
-    func keyCountChange(_ partition: PartitionID) -> Int {
-        let changes = dataPlane.vnodes.changes
-        return partition.index < changes.count ? changes[partition.index] : 0
-    }
+    var vnodes: Vnodes { dataPlane.vnodes }
 
-    func deadlines(of partition: PartitionID) -> DeadlineTally? {
-        dataPlane.vnodes.deadlines(of: partition)
-    }
-
-    func noteCounted(_ partition: PartitionID, _ deadlines: DeadlineTally?) {
-        apply(.counted(partition, deadlines))
+    func noteCounted(_ partition: PartitionID, _ found: KeyCensus?) {
+        apply(.counted(partition, found))
     }
 
     func lengthened(pauseMs: UInt64) -> UInt64 { dataPlane.pacer.lengthened(pauseMs: pauseMs) }

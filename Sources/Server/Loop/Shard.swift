@@ -39,7 +39,6 @@ final class Shard {
     private(set) lazy var clients = ClientDesk(
         index: index, loop: loop, node: services, host: self, rules: rules)
     private(set) lazy var keyReader = KeyReader(self)
-    let census = KeyCensus()
     let peerCalls = PeerCalls()
     let keyQuestions = KeyQuestions()
     let ownRequests = OwnRequests()
@@ -243,11 +242,7 @@ final class Shard {
     /// gone from the disk, durably.
     func adopt(_ newer: Topology, done: @escaping () -> Void) {
         guard newer.epoch > topology.epoch else { return done() }
-        let gained = newer.transfers.filter { $0.newcomer == number && !owns($0.partition) }
         topology = newer
-        for transfer in gained where owns(transfer.partition) {
-            census.noteGained(transfer.partition, self)
-        }
         updateRules()
         apply(.topologyAdopted(newer))
         peers.update(newer, self, services)
@@ -400,6 +395,12 @@ final class Shard {
             swap(&batch, &closed)
             write(number)
         }
+    }
+
+    /// Does that now; returns whether all that was stored so far is written.
+    func writeStores() -> Bool {
+        commit()
+        return !isStoring
     }
 
     /// What is larger takes tens of milliseconds to write: not on the loop.

@@ -1,4 +1,5 @@
 internal import Engine
+internal import Essentials
 internal import Membership
 internal import Placement
 internal import Platform
@@ -8,6 +9,9 @@ internal import Storage
 internal import Synchronization
 
 extension NodeServices: UpkeepServices {
+    /// How long upkeep waits for a loop.
+    private static let patienceMs: UInt64 = 1000
+
     func run(at partition: PartitionID, _ work: @escaping @Sendable (any UpkeepHost) -> Void) {
         mailboxes[shard(of: partition)].send(
             .call { host in if let shard = host.shard { work(shard) } })
@@ -19,6 +23,35 @@ extension NodeServices: UpkeepServices {
         let shares = try? collect(timeoutMs: 50) { $0.dataPlane.pacer.share }
         let rate = Double(settings.backgroundRateMax) * (shares?.min() ?? 0)
         return max(settings.backgroundRateMin, Int(rate))
+    }
+
+    func heal(_ partitions: [PartitionID], keys: [ObjectKey]) -> UInt64? {
+        let times = try? collect(timeoutMs: Self.patienceMs) { shard in
+            let partitioning = shard.topology.partitioning
+            let own = keys.filter { shard.owns(partitioning.partition(of: $0.position)) }
+            shard.apply(.damageFound(partitions.filter(shard.owns), keys: own))
+            return shard.now.monotonicNs
+        }
+        return times?.min()
+    }
+
+    func whole(among partitions: [PartitionID], sinceNs: UInt64) -> Set<PartitionID> {
+        let found = try? collect(timeoutMs: Self.patienceMs) { shard -> [PartitionID] in
+            // What was given back may still be on its way to the disk.
+            guard shard.writeStores() else { return [] }
+            let healing = shard.dataPlane.healing
+            return partitions.filter {
+                self.shard(of: $0) == shard.index && healing.isWhole($0, sinceNs: sinceNs)
+            }
+        }
+        return Set((found ?? []).joined())
+    }
+
+    func renewActors() -> Bool {
+        let done: [Void]? = try? collect(timeoutMs: Self.patienceMs) {
+            $0.apply(.forgotten(upToMs: $0.dataPlane.epochReachedMs))
+        }
+        return done != nil
     }
 
     func noteReclaim() { reclaims.wrappingAdd(1, ordering: .relaxed) }

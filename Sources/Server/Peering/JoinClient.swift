@@ -117,7 +117,7 @@ final class JoinClient: StreamHandler {
             case .needMore: return
             case .failed(let reason): return finish(.failed(reason))
             case .payload(let payload):
-                if isProven { take(payload) } else { greet(payload, stream) }
+                if isProven { receiveFrame(payload) } else { greet(payload, stream) }
             }
         }
     }
@@ -166,7 +166,7 @@ final class JoinClient: StreamHandler {
         }
     }
 
-    private func take(_ payload: [UInt8]) {
+    private func receiveFrame(_ payload: [UInt8]) {
         guard var messages = try? PeerPayloadReader(payload),
             let first = try? messages.next(), case .control(let bytes) = first,
             let message = try? ControlMessage(decoding: bytes)

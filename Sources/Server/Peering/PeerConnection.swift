@@ -108,7 +108,7 @@ final class PeerConnection: StreamHandler {
             switch reader.next() {
             case .needMore: return holdIfBehind(stream)
             case .failed(let reason): return drop(reason)
-            case .payload(let payload): take(payload, stream)
+            case .payload(let payload): receiveFrame(payload, stream)
             }
         }
     }
@@ -133,7 +133,7 @@ final class PeerConnection: StreamHandler {
 
     // MARK: Handshake and messages
 
-    private func take(_ payload: [UInt8], _ stream: TCPStream) {
+    private func receiveFrame(_ payload: [UInt8], _ stream: TCPStream) {
         switch state {
         case .awaitingHello: takeHello(payload, stream)
         case .awaitingProof(let hello, let expected):

@@ -191,7 +191,7 @@ final class PeerLink: StreamHandler {
             case .needMore: return
             case .failed(let reason): return drop(reason)
             case .payload(let payload):
-                if isReady { take(payload) } else { greet(payload, stream) }
+                if isReady { receiveFrame(payload) } else { greet(payload, stream) }
             }
         }
     }
@@ -329,7 +329,7 @@ final class PeerLink: StreamHandler {
         }
     }
 
-    private func take(_ payload: [UInt8]) {
+    private func receiveFrame(_ payload: [UInt8]) {
         do {
             var messages = try PeerPayloadReader(payload)
             // For the whole frame: an unowned reference is counted at each use.

@@ -12,7 +12,7 @@ internal import Synchronization
 /// directory does not know tells it so: its directory is older than that.
 ///
 /// A run that stood still, or was cut off, may have been replaced by a copy meanwhile. Who has let
-/// that one in leaves the other (`Arrival.replacing`), and takes it for a copy from then on.
+/// that one in leaves the other (`Encounter.replacing`), and takes it for a copy from then on.
 final class PeerLives: Sendable {
     enum Verdict: Equatable {
         case fine
@@ -23,7 +23,7 @@ final class PeerLives: Sendable {
     }
 
     /// What a run is that has proven whose it is.
-    enum Arrival {
+    enum Encounter {
         case known
         /// The latest, in the place of another one.
         case replacing
@@ -41,7 +41,7 @@ final class PeerLives: Sendable {
         /// The run that this node is connected to, and where.
         var linked: (life: UInt64, address: String)?
 
-        mutating func take(_ newLife: UInt64) -> Arrival {
+        mutating func meet(_ newLife: UInt64) -> Encounter {
             guard newLife != life else { return .known }
             guard newLife > life else { return .late }
             defer { life = newLife }
@@ -102,8 +102,8 @@ final class PeerLives: Sendable {
     }
 
     /// Another node has proven that it is who it says.
-    func admit(_ id: UniqueID, life: UInt64) -> Arrival {
-        state.withLock { $0.peers[id, default: Peer()].take(life) }
+    func admit(_ id: UniqueID, life: UInt64) -> Encounter {
+        state.withLock { $0.peers[id, default: Peer()].meet(life) }
     }
 
     /// This node is connected to a run of another.

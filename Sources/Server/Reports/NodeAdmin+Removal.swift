@@ -79,9 +79,9 @@ extension NodeAdmin {
         return members.sorted { $0.number < $1.number }
     }
 
-    private func nodes(_ members: [Member], _ topology: Topology) -> [RemovalReport.Node] {
+    private func nodes(_ members: [Member], _ topology: Topology) -> [RemovalReport.RemovedMember] {
         members.map { member in
-            RemovalReport.Node(
+            RemovalReport.RemovedMember(
                 number: Int(member.number.rawValue), id: member.id.description,
                 peerAddress: member.peerAddress, vnodes: vnodes(of: [member], topology))
         }

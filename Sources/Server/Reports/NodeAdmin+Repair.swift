@@ -68,7 +68,10 @@ extension NodeAdmin {
     /// - Parameter choice: the partitions to be shown one by one.
     private func report(showing choice: RepairChoice?) throws(AdminError) -> RepairReport {
         let parts = try services.collect(timeoutMs: Self.loopTimeoutMs) { shard in
-            (shard.dataPlane.repairPairs, shard.dataPlane.counters, shard.dataPlane.purgeFigures)
+            (
+                shard.dataPlane.healing.repairPairs, shard.dataPlane.counters,
+                shard.dataPlane.healing.purgeFigures
+            )
         }
         let pairs = parts.flatMap(\.0)
         let state = services.currentState

@@ -123,7 +123,7 @@ final class NodeAdmin: AdminBackend {
         let figures = PlacementFigures(
             table: topology.placement, members: capacities, previous: nil)
         let nodes = figures.nodes.map { figure in
-            RingReport.Node(
+            RingReport.Holder(
                 number: Int(figure.node.rawValue),
                 clientAddress: topology.member(figure.node)?.clientAddress ?? "",
                 zone: figure.zone, weight: figure.weight, vnodes: figure.vnodes,

@@ -31,7 +31,7 @@ struct NodeMetrics {
 
     var all: [Metric] {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
-            + detector + log + repair + OverloadMetrics(readings, total: total).all
+            + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
             + StorageMetrics(services).all
     }
 
@@ -291,6 +291,10 @@ struct NodeMetrics {
                 "tombstones_purged", \.tombstonesPurged,
                 "Deleted and expired keys whose last traces all replicas have dropped."
             ),
+            (
+                "actors_retired", \.actorsRetired,
+                "Actors of members that are gone, which contexts of living keys have lost."
+            ),
             ("object_cache_hits", \.cacheHits, "Objects found in memory."),
             ("object_cache_misses", \.cacheMisses, "Objects that had to be loaded."),
         ]
@@ -379,6 +383,22 @@ struct NodeMetrics {
                 "martlet_anti_entropy_held_back",
                 "Partitions that something keeps from being known to be the same at the member."
             ) { Double($0.heldBack) },
+        ]
+    }
+
+    private var tombstones: [Metric] {
+        let figures = PurgeFigures.sum(readings.map(\.purge))
+        return [
+            .gauge(
+                "martlet_tombstones", "Deleted and expired keys of which this node keeps traces.",
+                Double(figures.tombstones)),
+            .gauge(
+                "martlet_tombstones_age_seconds",
+                "The longest that they have waited for their proof, where this node sees to it.",
+                Double(figures.ageNs) / 1e9),
+            .gauge(
+                "martlet_tombstones_held_back", "Partitions in which some member keeps them there.",
+                Double(figures.heldBack.reduce(0) { $0 + $1.partitions })),
         ]
     }
 

@@ -9,7 +9,7 @@ extension Shard {
         switch wanted {
         case .info(let arguments):
             let sections = InfoReport.Section.wanted(arguments.dropFirst())
-            guard sections.contains(.keyspace) else { return report(sections, KeyCount(), done) }
+            guard sections.contains(.keyspace) else { return report(sections, KeyCount.none, done) }
             keyReader.count { [weak self] in self?.report(sections, $0, done) }
         case .latencies(let arguments):
             gatherFigures { shard, parts in done(shard.latencyReport(parts, of: arguments)) }

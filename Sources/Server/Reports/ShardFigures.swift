@@ -22,7 +22,7 @@ struct ShardFigures: Sendable {
     /// Bytes of the largest half-received commands and of the longest queue of replies.
     var inputBytesMax = 0
     var outputBytesMax = 0
-    var keys = KeyCount()
+    var keys = KeyCount.none
     /// Members that this loop is connected to.
     var peersConnected = 0
     /// On the loop that has the control plane.
@@ -120,7 +120,7 @@ extension ShardCounters {
             \.hintRangesDropped, \.treeQuestions, \.exchanges, \.exchangesEqual,
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
             \.segmentsCorrected, \.tombstonesPurged, \.standIns, \.standInWrites,
-            \.postponements,
+            \.postponements, \.actorsRetired,
         ]
     }
 }

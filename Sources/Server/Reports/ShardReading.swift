@@ -19,6 +19,7 @@ struct ShardReading: Sendable {
     let isDiskBehind: Bool
     let hints: [HintFigures]
     let repair: [RepairFigures]
+    let purge: PurgeFigures
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -30,7 +31,8 @@ struct ShardReading: Sendable {
         isDiskBehind = shard.dataPlane.admission.isDiskBehind
         acceptedPeers = shard.peers.acceptedCount
         hints = shard.dataPlane.hintFigures
-        repair = shard.dataPlane.repairFigures
+        repair = shard.dataPlane.healing.repairFigures
+        purge = shard.dataPlane.healing.purgeFigures
         detector = shard.control?.detector.report
     }
 }

@@ -18,8 +18,6 @@ final class KeyReader {
     private static let standingPauseMs: UInt64 = 2
     /// Runs of partitions that one page goes through: most have few keys, or none.
     private static let runsMax = 64
-    /// Members that have not counted by then are taken for like the others.
-    private static let countMsMax: UInt64 = 500
 
     private unowned let host: any KeyHost
 
@@ -105,11 +103,9 @@ final class KeyReader {
         return start...min(partitioning.positions(of: partition).upperBound, positions.upperBound)
     }
 
-    /// Whether this node speaks for the partition's keys where each is to be told of once: as the
-    /// first of those that can be reached, whom cluster clients know as the master.
+    /// Whether this node speaks for the partition's keys.
     func leads(_ partition: PartitionID) -> Bool {
-        host.topology.placement.replicas(of: partition)
-            .first { $0 == host.number || host.canReach($0) } == host.number
+        host.topology.placement.isLed(partition, by: host.number) { host.canReach($0) }
     }
 
     // MARK: What this node holds
@@ -182,14 +178,12 @@ final class KeyReader {
         let others = host.topology.members.map(\.number).filter {
             $0 != host.number && host.canReach($0)
         }
-        var total = own
-        var missing = others.count
-        guard missing > 0 else { return done(total) }
-        for node in others {
-            host.ask(node, [Array("DBSIZE".utf8)], timeoutMs: Self.countMsMax) {
-                if let count = KeyCount($0) { total.add(count) }
-                missing -= 1
-                if missing == 0 { done(total) }
+        var round = CountRound(own: own, others: others)
+        if let total = round.total { return done(total) }
+        for node in round.asked {
+            host.ask(node, CountRound.question, timeoutMs: CountRound.timeoutMs) {
+                round.noteAnswer($0, from: node)
+                if let total = round.total { done(total) }
             }
         }
     }

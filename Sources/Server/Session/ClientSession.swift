@@ -378,7 +378,7 @@ final class ClientSession: StreamHandler {
     /// A request of a command on several keys was answered.
     private func completePart(_ sequence: UInt32, _ reply: Reply) {
         guard let (command, progress) = pending.plan(with: sequence) else { return }
-        let bytes = pending.take(reply, sequence, for: progress)
+        let bytes = pending.noteReply(reply, sequence, for: progress)
         if progress.missing == 0 {
             advance(progress, command, progress.endStage())
         } else if bytes > Self.outputPieceMax {
@@ -420,7 +420,7 @@ final class ClientSession: StreamHandler {
 
     private func write(_ reply: Reply, ns: UInt64) {
         guard transaction.execution == nil else {
-            transaction.execution?.take(reply, ns: ns)
+            transaction.execution?.noteReply(reply, ns: ns)
             return markDirty()
         }
         if case .error(let text) = reply { desk.statistics.noteError(text) }

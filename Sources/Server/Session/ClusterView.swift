@@ -10,7 +10,7 @@ internal import Platform
 /// of routing only: the first place that this node can reach. So clients that ask again after an
 /// error are sent to nodes that are up; one that is down is a replica of nothing meanwhile.
 struct ClusterView {
-    struct Node {
+    struct ShownMember {
         let number: NodeNumber
         /// 40 hexadecimal digits.
         let id: String
@@ -30,7 +30,7 @@ struct ClusterView {
 
     let epoch: UInt64
     /// Every member, by number.
-    let nodes: [Node]
+    let nodes: [ShownMember]
     private(set) var ranges: [Range]
 
     /// - Parameter ownHost: where this node was reached, for when it listens everywhere and says
@@ -45,7 +45,7 @@ struct ClusterView {
             let address = SocketAddress(member.clientAddress)
             let host = address?.host ?? ""
             let isAnywhere = host.isEmpty || host == "0.0.0.0" || host == "::"
-            return Node(
+            return ShownMember(
                 number: member.number, id: Self.clientID(of: member.id),
                 host: isOwn && isAnywhere ? ownHost : host, port: address?.port ?? 0,
                 peerPort: SocketAddress(member.peerAddress)?.port ?? 0, isOwn: isOwn,
@@ -61,7 +61,7 @@ struct ClusterView {
         return digits + digits.prefix(8)
     }
 
-    private static func ranges(_ topology: Topology, _ nodes: [Node]) -> [Range] {
+    private static func ranges(_ topology: Topology, _ nodes: [ShownMember]) -> [Range] {
         var ranges: [Range] = []
         for partition in topology.partitioning.all {
             let places = topology.placement.replicas(of: partition)

@@ -55,7 +55,7 @@ struct PendingReplies {
         }
 
         /// Takes the reply to one of them.
-        func take(_ reply: Reply, _ sequence: UInt32) {
+        func noteReply(_ reply: Reply, _ sequence: UInt32) {
             replies[Int(sequence &- firstSequence)] = reply
             missing -= 1
         }
@@ -144,9 +144,9 @@ struct PendingReplies {
     }
 
     /// Takes one reply to a request of a plan, and returns its bytes.
-    mutating func take(_ reply: Reply, _ sequence: UInt32, for progress: PlanProgress) -> Int {
+    mutating func noteReply(_ reply: Reply, _ sequence: UInt32, for progress: PlanProgress) -> Int {
         let size = reply.memorySize
-        progress.take(reply, sequence)
+        progress.noteReply(reply, sequence)
         progress.bytes += size
         bytes += size
         return size
@@ -195,16 +195,15 @@ struct PendingReplies {
 
     /// Removes the first command if its reply is known, and returns the reply.
     mutating func popReady() -> Ready? {
-        guard head < commands.count, case .ready(let reply) = commands[head].progress else {
-            return nil
-        }
+        guard head < commands.count, case .ready = commands[head].progress,
+            case .ready(let reply) = exchange(&commands[head].progress, with: .silent)
+        else { return nil }
         let command = commands[head].id
         // Taken, not copied: to count references costs more than all the rest.
         var words = Words.none
         swap(&words, &commands[head].words)
         let startedNs = commands[head].startedNs
         bytes -= commands[head].bytes
-        commands[head].progress = .silent
         head += 1
         if head == commands.count {
             commands.removeAll(keepingCapacity: commands.count <= 4096)

@@ -4,7 +4,7 @@ internal import Synchronization
 
 /// The commands that took longest, newest first, bounded: SLOWLOG. Any thread.
 final class Slowlog: Sendable {
-    struct Entry: Sendable {
+    struct SlowCommand: Sendable {
         let id: Int64
         /// Seconds since 1970.
         let at: Int64
@@ -20,7 +20,7 @@ final class Slowlog: Sendable {
     static let argumentSizeMax = 128
 
     private struct State {
-        var entries: [Entry] = []
+        var entries: [SlowCommand] = []
         var nextID: Int64 = 0
     }
 
@@ -31,7 +31,7 @@ final class Slowlog: Sendable {
         countMax: Int
     ) {
         state.withLock { state in
-            let entry = Entry(
+            let entry = SlowCommand(
                 id: state.nextID, at: at, durationUs: durationUs, arguments: arguments,
                 client: client, clientName: clientName)
             state.nextID += 1
@@ -43,7 +43,9 @@ final class Slowlog: Sendable {
     }
 
     /// The newest entries, newest first.
-    func newest(_ count: Int) -> [Entry] { state.withLock { $0.entries.suffix(count).reversed() } }
+    func newest(_ count: Int) -> [SlowCommand] {
+        state.withLock { $0.entries.suffix(count).reversed() }
+    }
 
     var count: Int { state.withLock { $0.entries.count } }
 

@@ -90,7 +90,7 @@ struct TransactionExecution {
     private static let slotsMax = 512
 
     /// - Parameter ns: how long it has taken.
-    mutating func take(_ reply: Reply, ns: UInt64) {
+    mutating func noteReply(_ reply: Reply, ns: UInt64) {
         defer { answered += 1 }
         var reply = reply
         let size = reply.memorySize

@@ -2,7 +2,6 @@ internal import Causality
 internal import Engine
 internal import Logging
 internal import Membership
-internal import Objects
 internal import Placement
 internal import Platform
 internal import Records
@@ -37,28 +36,25 @@ extension Housekeeping {
         var tries = 0
     }
 
-    /// The keys with a value of one partition.
-    private typealias Found = (live: Int, deadlines: DeadlineTally)
-
     func count(_ step: CensusStep) {
         services.run(at: step.partition) { [self] in begin(step, $0) }
     }
 
     private func begin(_ step: CensusStep, _ host: any UpkeepHost) {
-        let isCounted = step.isFirstRound && host.census.hasCounted(step.partition)
+        let isCounted = step.isFirstRound && host.vnodes.hasCounted(step.partition)
         guard host.owns(step.partition), !isCounted else {
             return goOn(step, pauseMs: step.isFirstRound ? 0 : Self.laterRoundsPauseMsMin, host)
         }
-        guard let start = host.census.begin(step.partition, host) else {
-            return tryAgain(step, host)
-        }
+        // A scan would miss what is on its way to the disk, and counts as a change already.
+        guard !host.isStoring else { return tryAgain(step, host) }
+        host.noteCounted(step.partition, nil)
         let positions = host.topology.partitioning.positions(of: step.partition)
         let isAccepted = services.backgroundWorkers.submit { [self] in
             let startedNs = SystemClock.monotonicNs()
             let counts = count(positions)
             let ms = (SystemClock.monotonicNs() - startedNs) / 1_000_000
             services.run(at: step.partition) { [self] in
-                finish(step, start, counts, ms: ms, $0)
+                finish(step, counts, ms: ms, $0)
             }
         }
         if !isAccepted { tryAgain(step, host) }
@@ -80,11 +76,9 @@ extension Housekeeping {
         Timestamp(rawValue: services.reachability.current.topology.flushStamp)
     }
 
-    private func count(_ positions: ClosedRange<Position>) -> Found? {
-        var live = 0
-        var deadlines = DeadlineTally(nowMs: services.clock.nowMs())
+    private func count(_ positions: ClosedRange<Position>) -> KeyCensus? {
+        var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
         do throws(StorageError) {
-            let flushed = flushed
             _ = try services.storage.scanReadable(
                 .objects, from: RecordKey.first(at: positions.lowerBound),
                 to: RecordKey.end(of: positions.upperBound), limits: .unlimited,
@@ -92,31 +86,24 @@ extension Housekeeping {
             ) { _, value in
                 var record: [UInt8] = []
                 record.append(contentsOf: value)
-                guard var object = try? Object(decoding: record) else { return true }
-                object.dropEntries(upTo: flushed)
-                let lifetime = object.lifetime
-                if lifetime != .over { live += 1 }
-                if case .until(let deadlineMs) = lifetime { deadlines.add(at: deadlineMs) }
+                found.add(record)
                 return true
             }
         } catch {
             services.log.error("the keys cannot be counted", ["reason": .describing(error)])
             return nil
         }
-        return (live, deadlines)
+        return found
     }
 
     private func finish(
-        _ step: CensusStep, _ start: KeyCensus.Start, _ counts: Found?,
-        ms: UInt64, _ host: any UpkeepHost
+        _ step: CensusStep, _ counts: KeyCensus?, ms: UInt64, _ host: any UpkeepHost
     ) {
         // The last try counts all the same: a little blurred is better than not at all.
-        if host.census.isBlurred(start, host), step.tries + 1 < Self.triesMax {
+        if host.vnodes.isCountBlurred(step.partition), step.tries + 1 < Self.triesMax {
             return tryAgain(step, host)
         }
-        if let counts {
-            host.census.finish(start, live: counts.live, counts.deadlines, host)
-        }
+        if let counts { host.noteCounted(step.partition, counts) }
         let pauseMs =
             step.isFirstRound
             ? ms * Self.firstRoundPauseFactor

@@ -16,6 +16,8 @@ final class Housekeeping: Sendable {
     /// Short against what a fast disk fills: 100 ms of 2 GB/s are 200 MB, less than the floor.
     private static let spacePeriodMs: UInt64 = 100
     private static let failuresPeriodMs: UInt64 = 1000
+    /// A merge that has failed is tried again within seconds: after this none fails any more.
+    private static let mergesWellNs: UInt64 = 60_000_000_000
     private static let memoryPeriodMs: UInt64 = 100
     /// A minute in which hardly anything was written is a good one to write tables in.
     private static let quietPeriodMs: UInt64 = 60_000
@@ -34,6 +36,9 @@ final class Housekeeping: Sendable {
     /// How many failures of the storage's own work were logged.
     private let toldFailures = Atomic<UInt64>(0)
     private let toldDamaged = Atomic<UInt64>(0)
+    /// When a merge has last met damage, as long as writes do not wait for merges; else 0.
+    private let mergeFailedNs = Atomic<UInt64>(0)
+    private let mender = Mutex(BlockMender())
     /// What memtables held a minute ago.
     private let memtableBytes = Atomic<UInt64>(0)
     /// What the process held after free memory was given back last.
@@ -47,6 +52,7 @@ final class Housekeeping: Sendable {
     func start(on host: any UpkeepHost) {
         every(Self.spacePeriodMs, host) { $0.checkSpace() }
         every(Self.failuresPeriodMs, host) { $0.checkFailures() }
+        every(Self.failuresPeriodMs, host) { $0.mendBlocks() }
         every(Self.memoryPeriodMs, host) { $0.checkMemory() }
         every(EpochCeiling.renewMs, host) { $0.renewCeiling() }
         every(Self.quietPeriodMs, host) { $0.flushWhenQuiet() }
@@ -120,12 +126,7 @@ final class Housekeeping: Sendable {
     }
 
     private func checkFailures() {
-        let damaged = services.storage.statistics.damagedCompactions
-        let known = toldDamaged.exchange(damaged, ordering: .relaxed)
-        if known < damaged {
-            services.reachability.noteDamage(nowNs: SystemClock.monotonicNs())
-            if known == 0 { goOnBesideDamage() }
-        }
+        checkMerges()
         let failures = services.storage.statistics.backgroundErrors
         let told = toldFailures.exchange(failures, ordering: .relaxed)
         guard failures > told else { return }
@@ -134,14 +135,33 @@ final class Housekeeping: Sendable {
             ["count": .integer(Int(clamping: failures - told))])
     }
 
-    private func goOnBesideDamage() {
+    /// Writes do not wait for merges as long as these fail for damage.
+    private func checkMerges() {
+        let damaged = services.storage.statistics.damagedCompactions
+        let (nowNs, failedNs) = (SystemClock.monotonicNs(), mergeFailedNs.load(ordering: .relaxed))
         do throws(StorageError) {
-            try services.storage.goOnBesideDamage()
+            if toldDamaged.exchange(damaged, ordering: .relaxed) < damaged {
+                services.reachability.noteDamage(nowNs: nowNs)
+                if failedNs == 0 { try services.storage.goOnBesideDamage() }
+                mergeFailedNs.store(nowNs, ordering: .relaxed)
+            } else if failedNs > 0, failedNs + Self.mergesWellNs < nowNs,
+                try services.storage.waitForMergesAgain()
+            {
+                mergeFailedNs.store(0, ordering: .relaxed)
+            }
         } catch {
-            // Once more with the next merge that fails.
-            toldDamaged.store(0, ordering: .relaxed)
             services.log.error(
-                "writes may wait for tables that are damaged", ["reason": .describing(error)])
+                "it cannot be changed whether writes wait for merges",
+                ["reason": .describing(error)])
+        }
+    }
+
+    private func mendBlocks() {
+        do throws(StorageError) {
+            try mender.withLock { mender throws(StorageError) in try mender.step(services) }
+        } catch {
+            services.log.error(
+                "damaged blocks cannot be replaced: check the disk", ["reason": .describing(error)])
         }
     }
 

@@ -12,18 +12,14 @@ internal import Storage
 protocol UpkeepHost: AnyObject {
     var loop: EventLoop { get }
     var topology: Topology { get }
-    var census: KeyCensus { get }
+    var vnodes: Vnodes { get }
     /// Whether stores are on their way to the disk.
     var isStoring: Bool { get }
 
     /// Whether this shard is one of the partition's replicas.
     func owns(_ partition: PartitionID) -> Bool
-    /// By how much the partition's keys have become more since the start.
-    func keyCountChange(_ partition: PartitionID) -> Int
-    /// When its keys expire, as far as that was counted.
-    func deadlines(of partition: PartitionID) -> DeadlineTally?
     /// The partition's keys are counted, or are about to be.
-    func noteCounted(_ partition: PartitionID, _ deadlines: DeadlineTally?)
+    func noteCounted(_ partition: PartitionID, _ found: KeyCensus?)
     /// A pause of background work, longer when clients would notice it.
     func lengthened(pauseMs: UInt64) -> UInt64
 }
@@ -46,6 +42,15 @@ protocol UpkeepServices: AnyObject, Sendable {
     func run(at partition: PartitionID, _ work: @escaping @Sendable (any UpkeepHost) -> Void)
     /// Says that the disk has given something damaged, or not at all.
     func noteDamage(_ what: String, _ error: StorageError)
+    /// Has the other replicas give back what the disk has lost: see `ShardEvent.damageFound`.
+    /// Returns a time of the shards' clocks before which none has begun with it; nil where some
+    /// loop is too busy to answer. Waits for them.
+    func heal(_ partitions: [PartitionID], keys: [ObjectKey]) -> UInt64?
+    /// Those of the partitions of which that is done. Waits for the shards.
+    func whole(among partitions: [PartitionID], sinceNs: UInt64) -> Set<PartitionID>
+    /// The node goes on under new actors, since it is about to forget records. False where some
+    /// loop is too busy to answer. Waits for them.
+    func renewActors() -> Bool
     /// A partition's space was got back.
     func noteReclaim()
     func tellSpace(isLow: Bool)

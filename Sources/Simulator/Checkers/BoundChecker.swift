@@ -35,7 +35,7 @@ final class BoundChecker: Checker {
     /// In a smaller cache, what is in use may be more than the bound.
     private static let cacheBytesRelevant = 1 << 16
 
-    private func check(_ what: String, _ count: Int, _ most: Int, _ node: Node, _ scene: Scene) {
+    private func check(_ what: String, _ count: Int, _ most: Int, _ node: Machine, _ scene: Scene) {
         if count > most { scene.fail(self, "\(node.name): \(count) \(what), bound \(most)") }
     }
 

@@ -6,7 +6,8 @@ internal import Placement
 internal import Records
 
 /// A replica does nothing for a coordinator by whose topology others hold the key: the two would
-/// disagree about who has what, or about what was flushed.
+/// disagree about who has what, or about what was flushed. Nor does a request go on with a replica
+/// set from before.
 final class FenceChecker: Checker {
     let name = "fences hold"
     private(set) var cases = 0
@@ -16,6 +17,7 @@ final class FenceChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
         case .followed(_, let topology): topologies[topology.epoch] = topology
+        case .adopted(let loop, let topology): checkFlights(of: loop, topology, scene)
         case .heardAcross(let node, let epoch, let message, let header, let effects):
             guard let key = message.key,
                 hasMoved(key, between: min(epoch, header.epoch), and: max(epoch, header.epoch))
@@ -26,6 +28,16 @@ final class FenceChecker: Checker {
             let epochs = "in epoch \(epoch) what was sent in \(header.epoch)"
             scene.fail(self, "\(name) serves \(epochs), after \(header.fence): \(message)")
         default: break
+        }
+    }
+
+    private func checkFlights(of loop: Cluster.LoopID, _ topology: Topology, _ scene: Scene) {
+        let node = scene.cluster[loop.node]
+        for (partition, epoch) in node.process?.shards[loop.shard].plane.flights ?? [] {
+            cases += 1
+            guard epoch < topology.fences[partition.index] else { continue }
+            let text = "goes on with the replicas that partition \(partition) had in epoch \(epoch)"
+            scene.fail(self, "\(node.name) \(text)")
         }
     }
 

@@ -24,7 +24,7 @@ final class PurgeChecker: Checker {
         // What it has there nobody is told before it was compared.
         let partition = scene.cluster.sharding.partitioning.partition(of: key.position)
         let shards = scene.cluster[node].process?.shards ?? []
-        guard !shards.contains(where: { $0.plane.hasGap(partition) }) else { return }
+        guard !shards.contains(where: { $0.plane.healing.hasGap(partition) }) else { return }
         cases += 1
         // The tombstone itself may, where a replica was away.
         let returned = object.entries.first { entry in

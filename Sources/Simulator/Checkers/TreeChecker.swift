@@ -22,7 +22,7 @@ final class TreeChecker: Checker {
     }
 
     /// Reading the records once more finds what the trees say, unless the disk was tampered with.
-    private func checkScrubs(_ node: Node, _ scene: Scene) {
+    private func checkScrubs(_ node: Machine, _ scene: Scene) {
         let corrected = node.process?.shards.reduce(0) { $0 + $1.plane.counters.segmentsCorrected }
         guard let corrected, corrected > 0, !scene.damage.hasCorruption(on: node.index) else {
             return

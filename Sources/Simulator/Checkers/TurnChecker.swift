@@ -17,7 +17,7 @@ final class TurnChecker: Checker {
         let shard: Int
         let isDurable: Bool
 
-        init(_ place: Cluster.Place, _ effect: ShardEffect) {
+        init(_ place: Cluster.LoopID, _ effect: ShardEffect) {
             (node, life, shard) = (place.node, place.life, place.shard)
             isDurable = effect.hold.isDurable
         }

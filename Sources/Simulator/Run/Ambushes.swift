@@ -67,7 +67,7 @@ struct Ambushes {
     private static let blockKeysMax = 4
 
     /// How much it would matter that this record is lost: 0 where nothing could bring it back.
-    private func worth(of key: ObjectKey, _ node: Node) -> Int {
+    private func worth(of key: ObjectKey, _ node: Machine) -> Int {
         let replicas = cluster.replicas(of: key)
         guard replicas.count > 1, replicas.contains(node.index) else { return 0 }
         let record = node.disk.records[key]

@@ -197,7 +197,7 @@ final class FaultMaker {
         case .crash: cluster.crash(node, losesPower: false)
         case .powerLoss: cluster.crash(node, losesPower: true)
         case .crashInPass, .powerLossInPass:
-            cluster[node].fuse = Node.Fuse(
+            cluster[node].fuse = Machine.Fuse(
                 steps: Int.random(in: 0...30, using: &random),
                 losesPower: fault == .powerLossInPass)
         case .blackout: losePowerEverywhere()
@@ -290,7 +290,7 @@ final class FaultMaker {
             return false
         }
         let ms = Self.stallMsMax >> Int.random(in: 0...11, using: &random)
-        cluster[node].stall = Node.Stall(
+        cluster[node].stall = Machine.Stall(
             steps: Int.random(in: 0...60, using: &random),
             ns: random.durationNs(upToMs: ms) + 1_000_000, isOfProcess: isOfProcess)
         return true

@@ -64,7 +64,7 @@ enum Mistake: Sendable {
             .skipsReadRepair:
             .noTrees
         case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
-            .purgeReusesActors, .treesOutlivePurge:
+            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
             .purges
         case .standInGoesOn: .fallbacks
         case .overtakesInTurns, .loadsChangeOrder: .turns

@@ -26,8 +26,7 @@ public struct PlantedBug: Sendable {
         + DeliberateRaftBug.allCases.compactMap { PlantedBug($0) }
 
     private init?(_ bug: DeliberateBug) {
-        // Partitions that hold data do not move yet: a test of its own finds that one.
-        guard bug != .none, bug != .keepsOldReplicas else { return nil }
+        guard bug != .none else { return nil }
         mistake = .ofShards(bug)
         kinds = Self.kinds(for: bug)
         name = "\(bug)"
@@ -79,7 +78,7 @@ public struct PlantedBug: Sendable {
             [.flushes]
         case .standInGoesOn, .standInReusesActors: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
-            .keepsWhatIsGiven:
+            .keepsWhatIsGiven, .retiresLiveActors:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -87,7 +86,7 @@ public struct PlantedBug: Sendable {
 
     private static func description(of bug: DeliberateBug) -> (String, Int) {
         switch bug {
-        case .none, .keepsOldReplicas: ("nothing", 0)
+        case .none: ("nothing", 0)
         case .skipsTrustHorizon:
             ("a node counts on under its actor after it may have forgotten dots", 300)
         case .reusesDot: ("a write takes the dot of the write before it", 30)
@@ -193,6 +192,11 @@ public struct PlantedBug: Sendable {
         case .believesNewcomers: ("a node that gets a partition is read before it has it", 300)
         case .dropsWhileRead: ("a partition is dropped while others read it there", 1000)
         case .keepsWhatIsGiven: ("who gives a partition up keeps it", 100)
+        case .keepsOldReplicas: ("a request goes on with replicas that hold its key no more", 500)
+        case .takesOldStage: ("a replica takes what was sent before its partition's fence", 300)
+        case .repairsTheSame: ("replicas are sent what does not differ", 100)
+        case .retiresLiveActors: ("members that are gone take their values with them", 300)
+        case .countsMissMerges: ("what is merged changes no count of keys", 100)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

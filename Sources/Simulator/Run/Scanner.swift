@@ -78,6 +78,17 @@ final class Scanner {
         }
     }
 
+    /// The same of DBSIZE.
+    func countKeys() {
+        let node = cluster.members[Int.random(in: cluster.members.indices, using: &random)].index
+        var count: Int?
+        cluster.scans.count(at: node) { count = $0 }
+        for _ in 0..<200 where count == nil { cluster.wait(ms: 20) }
+        guard let count else { return scene.fail("everything works again", "DBSIZE does not end") }
+        requests.add("DBSIZE")
+        cluster.observer?(.counted(count))
+    }
+
     private func begin(_ command: Command) {
         walk = Walk(command: command, startedNs: cluster.timeNs)
         ask()
@@ -97,26 +108,26 @@ final class Scanner {
     /// Has the node carry out a command, as its session would.
     private func carryOut(_ command: KeyWalk?, _ question: Int, at node: Int) {
         guard let command else { return }
-        take(command.first, of: command, question, at: node)
+        goOn(command.first, of: command, question, at: node)
     }
 
-    private func take(_ step: KeyWalk.Step, of command: KeyWalk, _ question: Int, at node: Int) {
+    private func goOn(_ step: KeyWalk.Step, of command: KeyWalk, _ question: Int, at node: Int) {
         switch step {
-        case .end(let reply): take(reply)
+        case .end(let reply): noteReply(reply)
         case .read(let scan):
             cluster.scans.scan(scan, wanted, at: node) { [weak self] answer in
                 guard let self, walk?.question == question else { return }
                 var command = command
-                let next = command.take(answer)
-                take(next, of: command, question, at: node)
+                let next = command.notePage(answer)
+                goOn(next, of: command, question, at: node)
             }
         }
     }
 
-    private func take(_ reply: Reply) {
+    private func noteReply(_ reply: Reply) {
         // After an error it is asked again, a little later.
         guard !reply.isError, var walk else { return }
-        let isOver = walk.take(reply)
+        let isOver = walk.noteReply(reply)
         self.walk = isOver ? nil : walk
         guard isOver else { return ask() }
         requests.add(walk.command.rawValue)
@@ -142,7 +153,7 @@ extension Scanner.Walk {
     }
 
     /// Takes the answer to it; returns whether that was the last one.
-    fileprivate mutating func take(_ reply: Reply) -> Bool {
+    fileprivate mutating func noteReply(_ reply: Reply) -> Bool {
         switch command {
         case .scan:
             guard case .page(let page) = ScanAnswer(reply) else { return false }

@@ -76,6 +76,9 @@ final class SecondPart {
             if flushes {
                 submit()
                 if step % (Self.steps / 3) == 10, let admin = drawRunning() { flush(admin) }
+            } else if let node = drawRunning() {
+                // The cluster stays empty, so that its partitions change hands at once.
+                cluster.submit("GET f\(step % Self.keys)", at: node, consistency)
             }
             cluster.wait(ms: UInt64.random(in: 0...20, using: &random))
         }

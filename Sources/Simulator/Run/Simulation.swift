@@ -66,7 +66,7 @@ final class Simulation {
             ExpiryChecker(), ContextChecker(), HandoffChecker(), RefusalChecker(), OrderChecker(),
             GivenUpChecker(), ClockChecker(),
             MemoryChecker(), StandInChecker(), StampChecker(), ScanChecker(), RepairChecker(),
-            PurgeChecker(), LeftoverChecker(),
+            PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
         ]
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
@@ -219,10 +219,10 @@ final class Simulation {
         observe(.drained)
         guard compares() else { return }
         readEverything()
-        if plan.hasScans { scanner.finish() }
+        scanner.finish()
         for index in 1...cluster.nodes.count { cluster.sweep(index) }
         cluster.wait(ms: 500)
-        _ = comesToRest()
+        if comesToRest() { scanner.countKeys() }
     }
 
     private func reunites() -> Bool {
@@ -291,7 +291,7 @@ final class Simulation {
         while let left = cluster.members.first(where: \.disk.hasTombstones) {
             guard waitedMs < Self.purgingMsMax else {
                 let obstacles = cluster.members.flatMap { node in
-                    (node.process?.shards ?? []).flatMap(\.plane.heldBack)
+                    (node.process?.shards ?? []).flatMap(\.plane.healing.heldBack)
                 }
                 let reasons = obstacles.prefix(4).joined(separator: "; ")
                 scene.fail("tombstones go", "\(left.name) has some left: \(reasons)")
@@ -328,13 +328,16 @@ final class Simulation {
         }
         var waitedMs = 0
         while !zip(cluster.members, sinceNs).allSatisfy({ node, sinceNs in
-            node.process?.shards.allSatisfy { $0.plane.hasCompared(sinceNs: sinceNs) } ?? false
+            node.process?.shards.allSatisfy { $0.plane.healing.hasCompared(sinceNs: sinceNs) }
+                ?? false
         }) {
             guard waitedMs < Self.comparingMsMax else {
                 // Contexts that are cut may go on differing until the next write.
                 let left = zip(cluster.members, sinceNs).flatMap { node, sinceNs in
                     (node.process?.shards ?? []).flatMap { shard in
-                        shard.plane.uncompared(sinceNs: sinceNs).map { "\(node.name): \($0)" }
+                        shard.plane.healing.uncompared(sinceNs: sinceNs).map {
+                            "\(node.name): \($0)"
+                        }
                     }
                 }
                 if !scene.mayPrune {

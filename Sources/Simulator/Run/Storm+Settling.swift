@@ -87,7 +87,7 @@ extension Storm {
             }
     }
 
-    private func describe(_ node: Node) -> String {
+    private func describe(_ node: Machine) -> String {
         guard let status = cluster.governance.status(of: node.index) else {
             return "\(node.name) is down"
         }

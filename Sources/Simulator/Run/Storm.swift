@@ -133,7 +133,7 @@ final class Storm {
     }
 
     /// Nothing happens until the trap is sprung.
-    private func trap(_ trap: Node.Trap) -> Bool {
+    private func trap(_ trap: Machine.Trap) -> Bool {
         let leader = drawLeader()
         for node in drawRunning(.max) where !cluster[node].traps.contains(trap) {
             // One that leads already says so all the time.
@@ -143,7 +143,7 @@ final class Storm {
     }
 
     /// A trap is sprung.
-    func spring(_ trap: Node.Trap, at node: Int, _ target: Int?) {
+    func spring(_ trap: Machine.Trap, at node: Int, _ target: Int?) {
         switch trap {
         case .vote:
             note(.crashAfterVote)

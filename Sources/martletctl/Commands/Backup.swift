@@ -76,7 +76,7 @@ private struct BackupWords {
 
 /// Has all members do the same, and waits for them.
 private struct BackupRun {
-    private struct Node {
+    private struct Copier {
         let number: Int
         let client: AdminClient
     }
@@ -117,7 +117,7 @@ private struct BackupRun {
     }
 
     /// All members, once no partition is on its way: some would be with nobody in the backup.
-    private mutating func awaitMembers() throws(Failure) -> [Node] {
+    private mutating func awaitMembers() throws(Failure) -> [Copier] {
         while true {
             let status = try AdminClient.parse(invocation.client.get("/v1/status"))
             let isMoving = status["cluster"]?["moving"]?.bool ?? false
@@ -127,8 +127,8 @@ private struct BackupRun {
         }
     }
 
-    private func members(_ status: JSON) throws(Failure) -> [Node] {
-        var nodes: [Node] = []
+    private func members(_ status: JSON) throws(Failure) -> [Copier] {
+        var nodes: [Copier] = []
         for member in status["members"]?.elements ?? [] where member["liveness"] != "lost" {
             let number = member["number"]?.integer ?? 0
             let text = member["admin_address"]?.string ?? ""
@@ -138,7 +138,7 @@ private struct BackupRun {
                 throw .failed("node \(number) is at no known address: '\(text)'")
             }
             nodes.append(
-                Node(
+                Copier(
                     number: number,
                     client: AdminClient(address: address, password: invocation.client.password)))
         }
@@ -147,7 +147,7 @@ private struct BackupRun {
 
     // MARK: Making one
 
-    private mutating func make(at nodes: [Node]) throws(Failure) -> String {
+    private mutating func make(at nodes: [Copier]) throws(Failure) -> String {
         var attempt = 1
         while true {
             let name = words.name ?? SystemClock.stamp
@@ -181,7 +181,7 @@ private struct BackupRun {
     }
 
     private mutating func look(
-        _ members: [JSON.Member], at nodes: [Node]
+        _ members: [JSON.Member], at nodes: [Copier]
     ) throws(Failure) -> String {
         let reports = carryOut(order(members), at: nodes)
         if let defect = BackupText.defect(reports, nil) { throw .failed(defect) }
@@ -191,7 +191,7 @@ private struct BackupRun {
     }
 
     /// The last one that all have.
-    private mutating func newest(at nodes: [Node]) throws(Failure) -> String {
+    private mutating func newest(at nodes: [Copier]) throws(Failure) -> String {
         let reports = carryOut(order([]), at: nodes)
         if let defect = BackupText.defect(reports, nil) { throw .failed(defect) }
         let lists = reports.map(BackupText.names)
@@ -202,7 +202,7 @@ private struct BackupRun {
 
     /// Has all nodes begin, and returns what they say at the end. When one fails the others need
     /// not go on.
-    private mutating func carryOut(_ order: JSON, at nodes: [Node]) -> [JSON] {
+    private mutating func carryOut(_ order: JSON, at nodes: [Copier]) -> [JSON] {
         var refused: [Int: JSON] = [:]
         for node in nodes {
             let answer = Self.ask(node, "POST", order)
@@ -227,7 +227,7 @@ private struct BackupRun {
     }
 
     /// Who does not answer, or refuses, has failed.
-    private static func ask(_ node: Node, _ method: String, _ body: JSON?) -> JSON {
+    private static func ask(_ node: Copier, _ method: String, _ body: JSON?) -> JSON {
         do throws(Failure) {
             return try AdminClient.parse(node.client.send(method, "/v1/backup", body: body))
         } catch {

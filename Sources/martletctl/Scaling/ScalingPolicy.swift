@@ -81,7 +81,7 @@ struct ScalingPolicy {
                 obstacle == .moving || missing > 0 || reading.members.contains(where: \.isLeaving)
             return .wait(obstacle.text, isFinal: !isPassing)
         }
-        if rules.weighs { balance.take(reading) }
+        if rules.weighs { balance.note(reading) }
         if let waiting = missingNode(at: reading.seconds) { return waiting }
         guard reading.seconds - changedSeconds >= rules.restSeconds else {
             let rest = Figures.span(seconds: Int(rules.restSeconds))

@@ -19,7 +19,7 @@ struct WeightBalance {
     /// By id: readings in a row in which it was busier, or, below zero, less busy.
     private var runs: [String: Int] = [:]
 
-    mutating func take(_ reading: ClusterReading) {
+    mutating func note(_ reading: ClusterReading) {
         var next: [String: Int] = [:]
         for (member, ratio) in Self.ratios(in: reading) {
             let before = runs[member.id] ?? 0

@@ -121,7 +121,7 @@ extension ScenarioPlayer {
         let figures = process.shards.flatMap { $0.plane.hintFigures }
         return figures.map { figure in
             let dirty = figure.dirty.isEmpty ? "" : ", behind in \(figure.dirty.count) partitions"
-            return "\(words[1]): \(figure.records) for \(Node.name(Int(figure.target.rawValue)))"
+            return "\(words[1]): \(figure.records) for \(Machine.name(Int(figure.target.rawValue)))"
                 + dirty
         }
     }

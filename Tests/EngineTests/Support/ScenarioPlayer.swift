@@ -93,7 +93,7 @@ struct ScenarioPlayer {
             try live(words)
         case "disk", "space", "forget", "damage", "skew", "suspend", "sweep": try handle(words)
         default:
-            guard Node.index(words[0]) != nil else { throw misuse(words) }
+            guard Machine.index(words[0]) != nil else { throw misuse(words) }
             try ask(words)
         }
     }
@@ -203,7 +203,8 @@ struct ScenarioPlayer {
     }
 
     func node(_ words: [String], _ index: Int) throws -> Int {
-        guard words.count > index, let node = Node.index(words[index]), node <= cluster.nodes.count
+        guard words.count > index, let node = Machine.index(words[index]),
+            node <= cluster.nodes.count
         else { throw misuse(words) }
         return node
     }

@@ -71,7 +71,7 @@ extension ClusterView {
             })
     }
 
-    private func endpoint(_ node: Node) -> Reply {
+    private func endpoint(_ node: ShownMember) -> Reply {
         .array([.bulk(node.host), .integer(Int64(node.port)), .bulk(node.id), .map([])])
     }
 
@@ -99,7 +99,7 @@ extension ClusterView {
             })
     }
 
-    private func description(_ node: Node, isMaster: Bool) -> Reply {
+    private func description(_ node: ShownMember, isMaster: Bool) -> Reply {
         .map([
             .bulk("id"), .bulk(node.id),
             .bulk("port"), .integer(Int64(node.port)),

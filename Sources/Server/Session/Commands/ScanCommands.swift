@@ -64,7 +64,7 @@ struct ScanCommands: CommandHandler {
             desk.host.keyReader.read(scan, consistency) { answer in
                 // Nobody listens any more.
                 guard !session.isGone else { return }
-                carryOut(walking.walk.take(answer), of: walking)
+                carryOut(walking.walk.notePage(answer), of: walking)
             }
         }
     }

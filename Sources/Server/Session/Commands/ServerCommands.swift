@@ -62,7 +62,7 @@ struct ServerCommands: CommandHandler {
         answer(.array(desk.node.slowlog.newest(count).map(Self.describe)))
     }
 
-    private static func describe(_ entry: Slowlog.Entry) -> Reply {
+    private static func describe(_ entry: Slowlog.SlowCommand) -> Reply {
         .array([
             .integer(entry.id), .integer(entry.at), .integer(entry.durationUs),
             .array(entry.arguments.map { .bulk($0) }),

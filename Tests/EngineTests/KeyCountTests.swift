@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import Engine
 
 @Suite struct KeyCountTests {
     private func count(_ counted: Int, change: Int, of held: Int, seen: Int) -> KeyCount {

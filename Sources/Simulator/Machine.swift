@@ -6,7 +6,7 @@ internal import PeerProtocol
 internal import Records
 
 /// One node of a cluster: a disk, clocks, and, while it runs, a process.
-final class Node {
+final class Machine {
     let index: Int
     let description: MemberDescription
     /// Where it takes other nodes' connections. No two that run do so at one place.
@@ -115,7 +115,7 @@ final class Node {
 /// them.
 final class Process {
     /// One data plane and its loop.
-    struct Shard {
+    final class Shard {
         var plane: DataPlane
         /// What it serves by, and what requests run under by that.
         var topology: Topology
@@ -146,6 +146,13 @@ final class Process {
         /// What leaves at the end of this pass, one frame a connection.
         var outbox: [Outgoing] = []
 
+        init(plane: DataPlane, topology: Topology, rules: ConsistencyRules, pass: Pass) {
+            self.plane = plane
+            self.topology = topology
+            self.rules = rules
+            self.pass = pass
+        }
+
         struct Outgoing {
             var target: Int
             var connection: Connection
@@ -155,7 +162,7 @@ final class Process {
         }
 
         /// Whether another pass has to follow.
-        var hasMoreToDo: Bool { !inbox.isEmpty || !outbox.isEmpty || plane.hasOpenBatch }
+        var hasMoreToDo: Bool { !inbox.isEmpty || !outbox.isEmpty || plane.readHasOpenBatch() }
 
         /// Whether nothing waits to be taken in or carried out.
         var isIdle: Bool { inbox.isEmpty && work.isEmpty && effects.isEmpty && changes.isEmpty }

@@ -1,0 +1,302 @@
+internal import AntiEntropy
+internal import Essentials
+internal import PeerProtocol
+internal import Placement
+internal import Records
+
+/// All that replicas do for each other without a client: comparing what they hold, catching up with
+/// what was purged, and deleting by proof.
+///
+/// It has the machines for these, and knows which of them a question, an answer or a scan is for.
+///
+/// Confined to its shard.
+struct Healer: Sendable {
+    /// Who has asked about trees, and by which topology.
+    struct Asker {
+        let node: NodeNumber
+        let link: LinkID
+        let id: UInt64
+        let header: PeerFrameHeader
+    }
+
+    private(set) var exchanges = Exchanges()
+    private(set) var purges = Purges()
+    private var offers = Offers()
+    private var freshness = Freshness()
+    private var pastKeys = PastKeys()
+    private var participant = PurgeParticipant()
+    /// When counting what is stored may go on.
+    private var treesWakeNs = UInt64.max
+
+    /// When work that waits for the pacer may go on; .max where none does.
+    @inline(__always)
+    var wakeNs: UInt64 {
+        min(
+            min(exchanges.wakeNs, offers.wakeNs),
+            min(min(purges.wakeNs, participant.wakeNs), treesWakeNs))
+    }
+
+    // MARK: The start
+
+    mutating func start(
+        with trees: [SumTree], _ objects: inout ObjectStore, _ scope: inout Scope
+    ) {
+        objects.start(with: trees)
+        for partition in scope.routing.partitioning.all { objects.passCut(of: partition, &scope) }
+        freshness.begin(objects.trees.inUse, &exchanges, &scope)
+    }
+
+    /// This node has lost something of the partitions: see `Gaps`.
+    mutating func openGaps(_ partitions: [PartitionID], _ scope: inout Scope) {
+        scope.routing.open(partitions)
+        exchanges.fill(partitions, scope.now.monotonicNs)
+        freshness.begin(partitions, &exchanges, &scope)
+        closeGaps(of: partitions, &scope)
+    }
+
+    /// What this node had lost of some of these partitions may be there again.
+    mutating func closeGaps(of partitions: [PartitionID], _ scope: inout Scope) {
+        for partition in partitions where scope.routing.closeGap(of: partition) {
+            scope.batches.noteStore()
+            scope.effects.append(.write(.delete(.meta, key: NodeFactKey.gap(partition))))
+            freshness.end(partition, &exchanges, &scope)
+        }
+    }
+
+    // MARK: When
+
+    /// Called every tick.
+    mutating func tick(
+        _ keeper: HintKeeper, _ coordinator: inout Coordinator, _ scope: inout Scope
+    ) {
+        offers.tick(&scope)
+        exchanges.tick(keeper, offers, &coordinator.objects, &scope)
+        freshness.tick(&exchanges, coordinator.objects.trees, &scope)
+        purges.tick(keeper, coordinator.writes, &exchanges, &coordinator.objects, &scope)
+        participant.tick(&coordinator.objects, &scope)
+        treesWakeNs = .max
+        coordinator.objects.trees.tick(&treesWakeNs, &scope)
+    }
+
+    /// See `ShardEvent.healingChanged`.
+    mutating func configure(
+        periodNs: UInt64, scrubNs: UInt64, purgeRestNs: UInt64, _ scope: inout Scope
+    ) {
+        (scope.settings.scrubPeriodNs, scope.settings.purgeRestNs) = (scrubNs, purgeRestNs)
+        exchanges.setPeriod(periodNs, &scope)
+    }
+
+    mutating func compareNow(_ choice: RepairChoice, _ nowNs: UInt64) {
+        exchanges.compareNow(choice, nowNs)
+    }
+
+    /// Another topology holds.
+    mutating func follow(_ change: Routing.Change, _ scope: inout Scope) {
+        exchanges.follow(&scope)
+        guard change.hasDepartures else { return }
+        for partition in scope.routing.partitioning.all where scope.isOfThisShard(partition) {
+            purges.noteDeparted(in: partition, isNews: true)
+        }
+    }
+
+    /// Whether the others have given back what the disk had lost of the partition by then: all of
+    /// it was read since, and was found the same at each of them afterwards.
+    func isWhole(
+        _ partition: PartitionID, sinceNs: UInt64, _ trees: Trees, _ scope: Scope
+    ) -> Bool {
+        guard scope.routing.holders(of: partition).contains(scope.routing.node) else { return true }
+        guard let readNs = trees.lookedOverNs(partition), readNs.lowerBound >= sinceNs,
+            !scope.routing.others(of: partition).isEmpty
+        else { return false }
+        return exchanges.unequal(partition, sinceNs: readNs.upperBound) == nil
+    }
+
+    // MARK: Peers that come and go
+
+    /// The node, which has so many loops, can be asked about trees.
+    mutating func meet(_ node: NodeNumber, _ shards: Int, _ trees: Trees, _ scope: inout Scope) {
+        exchanges.partners[node] = max(shards, 1)
+        freshness.ask(node, trees, &scope)
+    }
+
+    mutating func close(_ node: NodeNumber) { exchanges.partners[node] = nil }
+
+    /// The node can be reached again: it may have missed something.
+    mutating func hurry(to node: NodeNumber, _ nowNs: UInt64) {
+        exchanges.hurry(to: node, nil, nowNs)
+    }
+
+    /// Nobody waits for answers of a node that cannot be reached any more.
+    mutating func noteLost(_ node: NodeNumber, _ scope: inout Scope) {
+        exchanges.noteLost(node, &scope)
+        purges.noteLost(node)
+        pastKeys.noteLost(node, &scope)
+    }
+
+    // MARK: What peers ask
+
+    /// Another member wants to know how what is held here differs.
+    mutating func answer(
+        _ question: TreeQuestion, of asker: Asker, _ keeper: HintKeeper,
+        _ coordinator: inout Coordinator, _ scope: inout Scope
+    ) {
+        let (id, link) = (asker.id, asker.link)
+        if case .roots(_, let roots) = question {
+            exchanges.answer(
+                id, roots, asker.header, from: asker.node, link: link, coordinator.objects, &scope)
+            for root in roots {
+                let partition = PartitionID(rawValue: root.partition)
+                offers.release(asker.node, from: partition, scope.now.monotonicNs)
+            }
+            return
+        }
+        let partition = scope.routing.partitioning.partition(
+            of: Position(rawValue: question.position))
+        guard scope.routing.acceptsHealing(asker.header, of: partition) else {
+            return scope.refuse(id, .epoch, link)
+        }
+        if case .cut(_, let cutMs) = question {
+            coordinator.objects.tellCut(of: partition, cutMs, id, link, &scope)
+        } else if case .hints = question {
+            let isFree = keeper.keepsNothing(of: partition, coordinator.writes, scope)
+            let told = PeerMessage.treeTold(id: id, .differing(isFree ? [] : [0]))
+            scope.effects.append(.answer(link, told, after: .none))
+        } else if scope.routing.replicas(of: partition).isStoredHere {
+            answerAsReplica(question, of: asker, about: partition, &coordinator.objects, &scope)
+        } else {
+            scope.refuse(id, .notReplica, link)
+        }
+    }
+
+    private mutating func answerAsReplica(
+        _ question: TreeQuestion, of asker: Asker, about partition: PartitionID,
+        _ objects: inout ObjectStore, _ scope: inout Scope
+    ) {
+        let (id, node, link) = (asker.id, asker.node, asker.link)
+        switch question {
+        case .sums(_, let scale, let span, let nodes):
+            // Below the root there are differences to be sent, by one after the other.
+            let isRoot = scale == 0 && Int(span) == Segments.count(of: scope.routing.partitioning)
+            guard isRoot || admits(node, to: partition, &scope) else {
+                return scope.refuse(id, .overloaded, link)
+            }
+            let isEqual = exchanges.answer(
+                id, nodes, span: Int(span), scale: Int(scale), about: partition, from: node,
+                link: link, objects, &scope)
+            if isRoot || isEqual { offers.release(node, from: partition, scope.now.monotonicNs) }
+        case .keys(_, let from, let to, let comparison, let scale, let digests):
+            guard admits(node, to: partition, &scope) else {
+                return scope.refuse(id, .overloaded, link)
+            }
+            offers.answer(
+                id, from: from, to: to, comparison, scale: Int(scale), digests, by: node,
+                link: link, scope.routing.replicas(of: partition), &scope)
+        case .tombstones(_, let tombstones):
+            participant.begin(tombstones, cutMs: nil, id, for: .peer(link), &objects, &scope)
+        case .purge(_, let cutMs, let tombstones):
+            participant.begin(tombstones, cutMs: cutMs, id, for: .peer(link), &objects, &scope)
+        // Any member answers these.
+        case .roots, .hints, .cut: break
+        }
+    }
+
+    /// Whether `node` may look for what differs in the partition. One replica does so at a time,
+    /// and of two that begin at once it is the first.
+    private mutating func admits(
+        _ node: NodeNumber, to partition: PartitionID, _ scope: inout Scope
+    ) -> Bool {
+        exchanges.yields(partition, to: node, &scope)
+            && offers.admit(node, to: partition, scope.now.monotonicNs)
+    }
+
+    // MARK: What peers answer
+
+    mutating func noteAnswer(
+        _ answer: PeerMessage, to kind: QuestionKind, _ id: UInt64, from node: NodeNumber,
+        _ objects: inout ObjectStore, _ scope: inout Scope
+    ) {
+        switch (kind, answer) {
+        case (.freshness, .treeTold(_, .behind(let cutMs))):
+            freshness.note(id, cutMs: cutMs, by: node, &exchanges, &objects, &scope)
+        case (.freshness, .treeTold):
+            freshness.note(id, cutMs: nil, by: node, &exchanges, &objects, &scope)
+        case (.purge, .treeTold(_, .differing(let places))):
+            purges.note(id, places, by: node, &participant, &objects, &scope)
+        case (.purge, _): purges.note(id, nil, by: node, &participant, &objects, &scope)
+        case (.exchange, .treeTold(_, .differing(let places))):
+            exchanges.noteCompared(id, places, &objects, &scope)
+        case (.exchange, .treeTold(_, .wanted(let places, let until))):
+            exchanges.noteWanted(id, until: until, places, &objects, &scope)
+        case (.exchange, .handedOver): exchanges.noteHandedOver(id, &objects, &scope)
+        case (.exchange, .refused(_, let refusal)): exchanges.fail(id, for: refusal, &scope)
+        case (.offer, .handedOver): offers.noteHandedOver(id, isTaken: true, &scope)
+        case (.offer, .refused): offers.noteHandedOver(id, isTaken: false, &scope)
+        case (.past, _): pastKeys.note(id, answer, &objects, &scope)
+        case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _): break
+        }
+    }
+
+    // MARK: What the disk answers
+
+    mutating func finishScan(
+        _ token: UInt64, _ outcome: ScanOutcome, _ objects: inout ObjectStore, _ scope: inout Scope
+    ) {
+        _ =
+            exchanges.finishScan(token, outcome, &scope)
+            || offers.finishScan(token, outcome, &exchanges, &scope)
+            || purges.finishScan(token, outcome, &participant, &objects, &scope)
+            || objects.trees.finishScan(token, outcome, &scope)
+    }
+
+    /// Batches are written, or durable.
+    mutating func settleStored(_ scope: inout Scope) { participant.settle(&scope) }
+
+    /// The object that a purge has waited for is in memory.
+    mutating func goOn(purging task: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope) {
+        participant.goOn(task, &objects, &scope)
+    }
+
+    /// It cannot be had.
+    mutating func interrupt(purging task: UInt64) { participant.interrupt(task) }
+
+    /// An object that may be of the past is in memory.
+    mutating func goOn(settling id: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope) {
+        pastKeys.goOn(id, &objects, &scope)
+    }
+
+    /// It cannot be had.
+    mutating func interrupt(
+        settling id: UInt64, _ refusal: PeerMessage.Refusal, _ scope: inout Scope
+    ) {
+        pastKeys.end(id, isDone: refusal == .unreadable, &scope)
+    }
+
+    // MARK: Errands
+
+    mutating func carryOut(
+        _ errand: HealingErrand, _ keeper: inout HintKeeper, _ objects: inout ObjectStore,
+        _ scope: inout Scope
+    ) {
+        let nowNs = scope.now.monotonicNs
+        switch errand {
+        case .compareSoon(let node, let partition): exchanges.hurry(to: node, partition, nowNs)
+        case .foundEqual(let node, let partition):
+            keeper.noteEqual(node, partition, &scope)
+            scope.routing.noteEqual(node, partition)
+            closeGaps(of: [partition], &scope)
+        case .caughtUp(let partition, let cutMs):
+            objects.moveCut(of: partition, to: cutMs, &scope)
+            freshness.end(partition, &exchanges, &scope)
+        case .settlePast(let keys, let lead, let exchange):
+            pastKeys.begin(keys, lead, exchange: exchange, &scope)
+        case .pastSettled(let exchange, let isWhole):
+            exchanges.noteSettled(exchange, isWhole: isWhole, &objects, &scope)
+        case .purgeAnswered(let id, let refused):
+            purges.note(id, refused, by: scope.routing.node, &participant, &objects, &scope)
+        case .suspectTree(let partition): objects.trees.suspect(partition, scope)
+        case .readAnew(let partition): objects.readAnew(partition, scope)
+        case .lookedOver(let partition): exchanges.doubt(partition, nowNs)
+        case .departedFound(let partition): purges.noteDeparted(in: partition, isNews: false)
+        }
+    }
+}

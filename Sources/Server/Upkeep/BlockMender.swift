@@ -1,0 +1,99 @@
+internal import Logging
+internal import Membership
+internal import Placement
+internal import Platform
+internal import Records
+internal import Storage
+
+/// Makes tables with damaged blocks whole again, while the node serves.
+///
+/// 1. Wherever a read, a scan or a merge has met damage, its table is looked through.
+/// 2. The shards read the partitions concerned, so that their trees lack what is lost, and compare
+///    them with all other replicas, who give it back.
+/// 3. What would come to light from older tables is fetched from the others as well: the damaged
+///    block may have held its deletion.
+/// 4. Once all that is durable, the blocks are given up.
+///
+/// Until then a key in such a block cannot be read, which is not the same as absent. Without other
+/// replicas it stays so. Nothing of this is stored: after a restart the damage is met again.
+///
+/// Blocks: used by one worker at a time.
+struct BlockMender: Sendable {
+    private struct Damage: Sendable {
+        let blocks: DamagedBlocks
+        let partitions: [PartitionID]
+    }
+
+    /// Of one round; others are met again.
+    private static let countMax = 16_384
+    /// A round that some replica holds up begins anew after this, with what was met meanwhile.
+    private static let roundNsMax: UInt64 = 600_000_000_000
+    /// How long one step keeps a worker, about.
+    private static let stepNs: UInt64 = 250_000_000
+
+    private var waiting: [Damage] = []
+    /// When the shards were told of these; nil where they have yet to be.
+    private var toldNs: UInt64?
+    private var haveActorsChanged = false
+
+    /// Called about once a second.
+    mutating func step(_ services: any UpkeepServices) throws(StorageError) {
+        let isOverdue = toldNs.map { $0 + Self.roundNsMax < SystemClock.monotonicNs() } ?? false
+        if waiting.isEmpty || isOverdue { try begin(services) }
+        guard !waiting.isEmpty else { return }
+        let partitions = Set(waiting.flatMap(\.partitions)).sorted()
+        guard let toldNs else { return toldNs = services.heal(partitions, keys: []) }
+        let whole = services.whole(among: partitions, sinceNs: toldNs)
+        let ready = try takeReady(whole, services)
+        guard !ready.isEmpty else { return }
+        // The only record of an event of this node may go here.
+        haveActorsChanged = haveActorsChanged || services.renewActors()
+        guard haveActorsChanged else { return waiting += ready }
+        do throws(StorageError) {
+            try services.storage.sync()
+        } catch {
+            services.fail(error.description)
+        }
+        var count = 0
+        for damage in ready { count += try services.storage.giveUp(damage.blocks) }
+        services.log.info(
+            "damaged blocks are replaced by what other replicas hold",
+            ["blocks": .integer(count), "left": .integer(waiting.count)])
+    }
+
+    private mutating func begin(_ services: any UpkeepServices) throws(StorageError) {
+        self = BlockMender()
+        let partitioning = services.reachability.current.topology.partitioning
+        func index(of key: [UInt8]) -> Int {
+            partitioning.partition(of: RecordKey.position(of: key)).index
+        }
+        waiting = try services.storage.findDamagedBlocks(countMax: Self.countMax).map { blocks in
+            let indices = index(of: blocks.start)...index(of: blocks.end)
+            return Damage(
+                blocks: blocks, partitions: indices.map { PartitionID(rawValue: UInt16($0)) })
+        }
+    }
+
+    /// Takes out those in whose blocks nothing is that is not elsewhere by now.
+    private mutating func takeReady(
+        _ whole: Set<PartitionID>, _ services: any UpkeepServices
+    ) throws(StorageError) -> [Damage] {
+        let endNs = SystemClock.monotonicNs() + Self.stepNs
+        var (ready, left, later): ([Damage], [Damage], [Damage]) = ([], [], [])
+        for damage in waiting {
+            guard whole.isSuperset(of: damage.partitions), SystemClock.monotonicNs() < endNs else {
+                left.append(damage)
+                continue
+            }
+            let hidden = try services.storage.hiddenKeys(behind: damage.blocks)
+            if hidden.isEmpty {
+                ready.append(damage)
+            } else {
+                _ = services.heal([], keys: hidden.compactMap { try? RecordKey.parseHead($0) })
+                later.append(damage)
+            }
+        }
+        waiting = left + later
+        return ready
+    }
+}

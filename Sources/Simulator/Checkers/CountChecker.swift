@@ -1,0 +1,24 @@
+internal import Objects
+internal import Records
+
+/// Where all is well and nobody writes, DBSIZE is the number of keys that have a value.
+final class CountChecker: Checker {
+    let name = "keys counted"
+    private(set) var cases = 0
+
+    func observe(_ observation: Observation, in scene: Scene) {
+        guard case .counted(let count) = observation else { return }
+        let cluster = scene.cluster
+        guard !cluster.members.contains(where: { scene.damage.hasCorruption(on: $0.index) }) else {
+            return scene.excuse(self, "a disk lost some")
+        }
+        let lifetimes = cluster.members.flatMap { node in
+            node.disk.keys.filter { cluster.replicas(of: $0).first == node.index }
+                .compactMap { cluster.held($0, by: node.index)?.lifetime }
+        }
+        // Deadlines are tallied roughly.
+        let possible = lifetimes.count { $0 == .unlimited }...lifetimes.count { $0 != .over }
+        cases += 1
+        if !possible.contains(count) { scene.fail(self, "DBSIZE is \(count), of \(possible) keys") }
+    }
+}

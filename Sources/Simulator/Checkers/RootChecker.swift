@@ -1,0 +1,60 @@
+internal import AntiEntropy
+internal import Engine
+internal import Objects
+internal import Placement
+internal import Records
+
+/// Replicas that hold the same of a partition have the same root, by whichever way it has come to
+/// each, and whoever has dropped a payload at its deadline already.
+final class RootChecker: Checker {
+    let name = "equal roots"
+    private(set) var cases = 0
+
+    func observe(_ observation: Observation, in scene: Scene) {
+        switch observation {
+        case .drained, .healed: check(scene)
+        default: break
+        }
+    }
+
+    private func check(_ scene: Scene) {
+        let (cluster, partitioning) = (scene.cluster, scene.cluster.sharding.partitioning)
+        let all = Set(scene.history.keys + cluster.members.flatMap(\.disk.keys))
+        let keys = Dictionary(grouping: all) { partitioning.partition(of: $0.position) }
+        for partition in partitioning.all {
+            guard let keys = keys[partition] else { continue }
+            // A tree speaks of a damaged record until somebody reads it.
+            let copies = cluster.replicas(of: partition)
+                .filter { node in !keys.contains { scene.damage.isCorrupted($0, on: node) } }
+                .compactMap { Copy(of: partition, keys, at: $0, cluster) }
+            for (one, other) in zip(copies, copies.dropFirst()) where one.objects == other.objects {
+                cases += 1
+                guard one.root != other.root else { continue }
+                scene.fail(self, "partition \(partition) at \(one.name) and \(other.name)")
+            }
+        }
+    }
+
+    private struct Copy {
+        let name: String
+        let objects: [Object]
+        let root: UInt64
+
+        /// Nil while the node counts what it holds, or has stores on their way to the disk.
+        init?(of partition: PartitionID, _ keys: [ObjectKey], at node: Int, _ cluster: Cluster) {
+            guard let process = cluster[node].process, process.unwritten.isEmpty else { return nil }
+            let plane = process.shards[partition.index % process.shards.count].plane
+            guard !plane.hasOpenBatch, let sum = plane.healing.root(of: partition) else {
+                return nil
+            }
+            name = cluster[node].name
+            root = sum.mark(salt: 0, isLeaf: false)
+            objects = keys.map { key in
+                let record = cluster[node].disk.records[key] ?? []
+                var object = (try? Object(decoding: record)) ?? Object()
+                object.expire(nowMs: .max)
+                return object
+            }
+        }
+    }
+}
