@@ -52,6 +52,13 @@ func support(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target
         name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: strict)
 }
 
+/// As a shared library RocksDB calls the loader for a thread's counters at every comparison of keys:
+/// a fifteenth of a write. `MARTLET_ROCKSDB=shared` is for sanitizers, which tell a library by its
+/// file, and for systems that have no other.
+let rocksDB =
+    Context.environment["MARTLET_ROCKSDB"] == "shared"
+    ? ["rocksdb"] : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd"]
+
 let package = Package(
     name: "martlet",
     products: [
@@ -63,10 +70,9 @@ let package = Package(
     ],
     targets: [
         // C libraries, all from Debian's packages.
-        .systemLibrary(
-            name: "CRocksDB", pkgConfig: "rocksdb", providers: [.apt(["librocksdb-dev"])]),
+        .systemLibrary(name: "CRocksDB", providers: [.apt(["librocksdb-dev"])]),
         // The only code that is not Swift: what the C API of RocksDB leaves out.
-        .target(name: "CRocksDBEvents", linkerSettings: [.linkedLibrary("rocksdb")]),
+        .target(name: "CRocksDBEvents", linkerSettings: rocksDB.map { .linkedLibrary($0) }),
         .systemLibrary(name: "CLinux", providers: [.apt(["libc6-dev"])]),
         .systemLibrary(name: "CUV", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
         .systemLibrary(

@@ -2,6 +2,7 @@
 
 #include <endian.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <cstring>
 
@@ -13,18 +14,23 @@ namespace {
 using rocksdb::BytewiseComparator;
 using rocksdb::Slice;
 
-// A put compares some ninety pairs of keys, and the first eight bytes, a position, decide nearly
-// all of them: as one number, without a call of memcmp.
+// A put compares some ninety pairs of keys, which are short, and whose first eight bytes, a position,
+// decide as a rule: word by word that takes half the instructions of a call of memcmp.
 class PositionFirst final : public rocksdb::Comparator {
  public:
   const char *Name() const override { return BytewiseComparator()->Name(); }
 
   int Compare(const Slice &one, const Slice &other) const override {
-    if (one.size() >= sizeof(uint64_t) && other.size() >= sizeof(uint64_t)) {
-      const uint64_t left = Head(one), right = Head(other);
-      if (left != right) return left < right ? -1 : 1;
-    }
-    return CompareAll(one, other);
+    const size_t common = std::min(one.size(), other.size());
+    if (common < kWord) return CompareShort(one, other);
+    // The last word overlaps the one before it.
+    size_t at = 0;
+    const size_t last = common - kWord;
+    while (at < last && Word(one, at) == Word(other, at)) at += kWord;
+    at = std::min(at, last);
+    const uint64_t left = Word(one, at), right = Word(other, at);
+    if (left != right) return be64toh(left) < be64toh(right) ? -1 : 1;
+    return (one.size() > other.size()) - (one.size() < other.size());
   }
 
   using Comparator::CompareWithoutTimestamp;
@@ -43,14 +49,16 @@ class PositionFirst final : public rocksdb::Comparator {
   }
 
  private:
-  static uint64_t Head(const Slice &key) {
-    uint64_t head;
-    memcpy(&head, key.data(), sizeof(head));
-    return be64toh(head);
+  static constexpr size_t kWord = sizeof(uint64_t);
+
+  static uint64_t Word(const Slice &key, size_t at) {
+    uint64_t word;
+    memcpy(&word, key.data() + at, kWord);
+    return word;
   }
 
   // Apart, so that the usual way saves no registers.
-  [[gnu::noinline]] static int CompareAll(const Slice &one, const Slice &other) {
+  [[gnu::noinline]] static int CompareShort(const Slice &one, const Slice &other) {
     return one.compare(other);
   }
 };

@@ -17,7 +17,7 @@ extension StorageEngine {
             do throws(StorageError) {
                 return try scan(family, from: from, to: end, limits: left) { key, value in
                     last.removeAll(keepingCapacity: true)
-                    for index in key.indices { last.append(key[index]) }
+                    unsafe key.withUnsafeBufferPointer { unsafe last.append(contentsOf: $0) }
                     hasVisited = true
                     left.spend(key.count + value.count)
                     return visit(key, value)

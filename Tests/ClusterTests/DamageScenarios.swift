@@ -45,13 +45,16 @@ extension ClusterScenarios.DamageScenarios {
     }
 
     /// Opening writes what is in the log as tables.
-    private func makeDamagedCluster() throws -> Cluster {
+    ///
+    /// - Parameter awayMeanwhile: a replica without which the damage stays.
+    private func makeDamagedCluster(awayMeanwhile: Int? = nil) throws -> Cluster {
         let cluster = try Cluster(nodes: 3)
         try fill(cluster[0])
         try cluster[2].restart()
         try cluster.waitUntilReady()
         try cluster[2].stop()
         try damageTables(of: cluster[2])
+        if let awayMeanwhile { try cluster[awayMeanwhile].stop() }
         try cluster[2].start()
         return cluster
     }
@@ -93,15 +96,15 @@ extension ClusterScenarios.DamageScenarios {
     }
 
     @Test func `a compaction over a damaged block does not end the process`() throws {
-        let cluster = try makeDamagedCluster()
+        let cluster = try makeDamagedCluster(awayMeanwhile: 1)
         let node = cluster[2]
         let connection = try node.connect()
         let filler = String(repeating: "x", count: 8000)
         var written = 0
         try wait(for: "a compaction to meet the damage", within: .seconds(120)) {
             let commands = (0..<500).map { index in
-                // Over the keys of the damaged table, so that it takes part.
-                ["SET", Self.keys[(written + index) % Self.keys.count], "\(filler)\(written)"]
+                // Among the keys of the damaged table, so that it takes part.
+                ["SET", "other:\((written + index) % Self.keys.count)", "\(filler)\(written)"]
             }
             for reply in try connection.pipeline(commands) { #expect(reply == .ok) }
             written += 500
@@ -110,6 +113,21 @@ extension ClusterScenarios.DamageScenarios {
         #expect(node.isRunning)
         #expect(try node.call("SET", "after", "1") == .ok)
         #expect(try cluster[0].call("GET", "after") == .bulk("1"))
+    }
+
+    @Test func `damaged blocks are made whole though nobody reads, and without a restart`() throws {
+        let cluster = try makeDamagedCluster()
+        let node = cluster[2]
+        try wait(for: "the node to be whole again", within: .seconds(120)) {
+            try node.metric("martlet_records_healed_total") > 0
+                && node.get("/ready").status == 200
+        }
+        // Eight blocks, of some thirty records each.
+        #expect(try node.metric("martlet_records_healed_total") < 400)
+        for other in cluster.nodes.prefix(2) { other.kill() }
+        let replies = try node.connect().pipeline(
+            [["CONSISTENCY", "R", "1"]] + Self.keys.map { ["GET", $0] })
+        #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
     }
 
     // MARK: Nodes that know too little

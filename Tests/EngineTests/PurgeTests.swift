@@ -149,6 +149,45 @@ import Testing
         #expect(!cluster.isBroken)
     }
 
+    /// Node 4 has written all keys, others have overwritten half of them, and then it leaves.
+    @Test func `contexts lose a member that is gone, but not while a replica is away`() throws {
+        var options = Cluster.Options()
+        (options.nodes, options.n) = (4, 4)
+        options.comparesTrees = true
+        options.purgeRestMs = 2000
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 3000)
+        for key in Self.keys { cluster.submit("INCRBY \(key) 5", at: 4) }
+        cluster.wait(ms: 200)
+        for (index, key) in Self.keys.enumerated() {
+            cluster.submit(index < 20 ? "SET \(key) \(100 + index)" : "INCR \(key)", at: 1)
+        }
+        cluster.wait(ms: 200)
+        func speaking(at node: Int) -> Int {
+            Self.keys.count {
+                let context = cluster.held(ObjectKey(Array($0.utf8)), by: node)?.context
+                return context?.latestActor(of: cluster[4].number) != nil
+            }
+        }
+        cluster.governance.propose(.leave(cluster[4].description.id), at: 1)
+        for _ in 0..<1000 where cluster[1].disk.facts.topology?.members.count == 4 {
+            cluster.wait(ms: 100)
+        }
+        for node in [3, 4] { cluster.crash(node, losesPower: false) }
+        cluster.wait(ms: 20_000)
+        #expect((1...3).map(speaking) == [40, 40, 40])
+        cluster.start(3)
+        // Of its own partitions node 3 hears by a scrub.
+        let quick = ShardEvent.healingChanged(
+            periodNs: 1_000_000_000, scrubNs: 2_000_000_000, purgeRestNs: 2_000_000_000)
+        cluster.post(quick, to: 3, shard: 0)
+        cluster.wait(ms: 30_000)
+        #expect((1...3).map(speaking) == [20, 20, 20])
+        #expect(cluster.ask("INCR k0", at: 2) == .integer(101))
+        #expect(cluster.ask("INCR k39", at: 2) == .integer(7))
+        #expect(!cluster.isBroken)
+    }
+
     /// A purge may rest when an admin changes how long that is, on a machine that has just started.
     @Test func `how long a purge rests may change meanwhile`() throws {
         let cluster = try deleted()

@@ -6,8 +6,8 @@ import Testing
 
 /// Tables with flipped bits under a database that goes on.
 @Suite struct DamageTests {
-    /// 5,000 keys in one table, one bit of which is flipped in the middle.
-    private func damaged(_ scratch: Scratch) throws {
+    /// 5,000 keys in one table, with a flipped bit at each of these parts of it.
+    private func damaged(_ scratch: Scratch, at parts: [Double] = [0.5]) throws {
         let storage = try scratch.open()
         for start in stride(from: 0, to: 5000, by: 100) {
             _ = try storage.write(Sample.batch(start..<start + 100), mayStall: true)
@@ -16,7 +16,7 @@ import Testing
         storage.close()
         let table = try #require(
             try scratch.files(".sst").max { try Damage.size($0) < Damage.size($1) })
-        try Damage.flipBit(table, at: 0.5)
+        for part in parts { try Damage.flipBit(table, at: part) }
     }
 
     /// Opens the same, and lets a compaction meet the damage.
@@ -102,6 +102,76 @@ import Testing
         try storage.sync()
         #expect(
             try storage.read(Sample.key(5050), from: .objects, mayBlock: true) != .absent)
+    }
+
+    private func isUnreadable(_ number: Int, _ storage: RocksDBStorage) -> Bool {
+        (try? storage.read(Sample.key(number), from: .objects, mayBlock: true)) == nil
+    }
+
+    /// One block, the first, some apart, and many in a row.
+    @Test(arguments: [[0.5], [0], [0.2, 0.8], (0..<40).map { 0.3 + Double($0) / 400 }])
+    func `blocks that are given up cost their records, and nothing else`(parts: [Double]) throws {
+        let scratch = try Scratch()
+        try damaged(scratch, at: parts)
+        var storage = try scratch.open()
+        defer { storage.close() }
+        #expect(try storage.findDamagedBlocks(countMax: 100) == [])
+        let lost = (0..<5000).filter { isUnreadable($0, storage) }
+        try #require(!lost.isEmpty)
+        let found = try storage.findDamagedBlocks(countMax: 100)
+        for key in lost.map(Sample.key) {
+            #expect(
+                found.contains {
+                    !key.lexicographicallyPrecedes($0.start)
+                        && key.lexicographicallyPrecedes($0.end)
+                })
+        }
+        for blocks in found { #expect(try storage.giveUp(blocks) > 0) }
+        #expect(!lost.contains { isUnreadable($0, storage) })
+        storage.close()
+        storage = try scratch.open()
+        _ = try storage.write(Sample.batch(lost[0]..<lost[0] + 1), mayStall: true)
+        _ = try storage.reclaim(.objects, from: [], to: [0xFF])
+        #expect(storage.statistics.damagedCompactions == 0)
+        var count = 0
+        _ = try storage.scan(.objects, from: [], to: nil, limits: .unlimited) { _, _ in
+            count += 1
+            return true
+        }
+        #expect(count == 5000 - lost.count + 1)
+    }
+
+    @Test func `damage that only a merge has met is found, and then merges go on`() throws {
+        let scratch = try Scratch()
+        let storage = try openBesideDamage(scratch)
+        defer { storage.close() }
+        try storage.goOnBesideDamage()
+        let blocks = try #require(try storage.findDamagedBlocks(countMax: 100).first)
+        #expect(try storage.hiddenKeys(behind: blocks) == [])
+        #expect(try storage.giveUp(blocks) == 1)
+        _ = try storage.reclaim(.objects, from: [], to: [0xFF])
+        #expect(try !scratch.files(".sst").contains { "\($0)".hasSuffix(blocks.table) })
+        #expect(try storage.waitForMergesAgain())
+    }
+
+    /// They would come back with the block that has their deletions.
+    @Test func `older records behind a damaged block are named`() throws {
+        let scratch = try Scratch()
+        var storage = try scratch.open()
+        defer { storage.close() }
+        _ = try storage.write(Sample.batch(0..<1000), mayStall: true)
+        try storage.flush()
+        var batch = Sample.batch(1000..<3000)
+        batch.append(.delete(.objects, key: Sample.key(7)))
+        _ = try storage.write(batch, mayStall: true)
+        try storage.flush()
+        storage.close()
+        let newer = try scratch.files(".sst").max { try Damage.size($0) < Damage.size($1) }
+        try Damage.flipBit(try #require(newer), at: 0)
+        storage = try scratch.open()
+        try #require(isUnreadable(7, storage))
+        let blocks = try #require(try storage.findDamagedBlocks(countMax: 100).first)
+        #expect(try storage.hiddenKeys(behind: blocks).contains(Sample.key(7)))
     }
 
     @Test func `writes do not wait for merges that damage prevents`() throws {

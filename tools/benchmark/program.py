@@ -31,7 +31,7 @@ def parse(arguments):
         "writes a Markdown report. Installs what is missing from Debian's packages and builds\n"
         "Martlet (release). Servers run on free loopback ports, in a directory that is removed\n"
         "at the end.\n"
-        "All sections take about 40 minutes, with --quick about 8.",
+        "All sections take about an hour, with --quick about 15 minutes.",
         epilog=f"Sections (default: all):\n{sections}\n\n"
         "Exit status: 0 measured (goals reached or not), 1 failed, 2 wrong usage.",
     )

@@ -309,10 +309,12 @@ def restart(programs, martlet, keys, report):
     served = start_again(programs, martlet)
     equal = wait_until_equal(martlet)
     differing = total(martlet, DIFFERING) - before
+    counted = metric(martlet.admins[-1], "martlet_trees_counted_total")
     report.title("A restart", level=3)
     report.paragraph(
         f"After kill -9 with {keys:,} keys the node serves {served:.2f} s after its start, and is"
-        f" known to be equal {seconds_text(equal)} later; {differing:,.0f} segments differed.")
+        f" known to be equal {seconds_text(equal)} later; {differing:,.0f} segments differed, and"
+        f" {counted:,.0f} trees had to be counted.")
     report.goal(
         f"Restart with {keys:,} keys", f"{served:.2f} s", f"< {SERVED_SECONDS_MAX} s",
         served < SERVED_SECONDS_MAX)

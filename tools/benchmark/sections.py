@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import disk, fairness, faults, instructions, moves, proc, repair
+from . import disk, fairness, faults, instructions, moves, proc, recovery, repair
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -16,7 +16,7 @@ VALUE_SIZE = 64
 CASES = [("set", 1), ("get", 1), ("set", 16), ("get", 16)]
 # Operations per server CPU-second, as a part of those of one Redis.
 SINGLE_GOALS = {("set", 1): 0.6, ("get", 1): 0.85, ("set", 16): 0.2, ("get", 16): 0.5}
-CLUSTER_GOALS = {("set", 1): 0.22, ("get", 1): 0.22, ("set", 16): 0.08, ("get", 16): 0.1}
+CLUSTER_GOALS = {("set", 1): 0.25, ("get", 1): 0.22, ("set", 16): 0.12, ("get", 16): 0.1}
 ETCD_GOAL = 5
 # Of what another build does: the same, as far as can be told.
 BUILD_GOALS = {case: 0.97 for case in CASES}
@@ -266,6 +266,9 @@ SECTIONS = {
     "hints": Section("a node that was away catches up under load", faults.hints),
     "repair": Section(
         "a node that has missed more than hints bring: time, bytes, latencies", repair.measure),
+    "damage": Section("flipped bits under one node, a lost table under another", recovery.damage),
+    "restart": Section("kill -9 with five million keys", recovery.restart),
+    "purge": Section("a million keys deleted, a million expired, a node away", recovery.purge),
     "moves": Section("members join, leave, are lost and weighed under load", moves.measure),
     "fairness": Section(
         "one polite client beside rude ones, and the node's memory", fairness.fairness),

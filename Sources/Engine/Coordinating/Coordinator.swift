@@ -256,10 +256,10 @@ struct Coordinator: Sendable {
         while let arrival = served.popLast() {
             let isLater =
                 arrival.request.operation.kind != .read
-                || rest.contains { $0.isWrite(before: arrival.request) }
+                || !rest.isEmpty && rest.contains { $0.isWrite(before: arrival.request) }
                     && scope.bug != .readsOvertakeWrites
             if isLater {
-                rest.append(arrival)
+                rest.append(consume arrival)
                 continue
             }
             let evaluation = objects.evaluate(arrival.request, slot: flight.slot, as: shown, &scope)
@@ -437,7 +437,12 @@ struct Coordinator: Sendable {
     // MARK: What overwrites leave behind
 
     /// Carries out what writes that have just ended leave to be done.
+    @inline(__always)
     private mutating func settle(_ scope: inout Scope) {
+        if !writes.coverings.isEmpty || !writes.released.isEmpty { settleWrites(&scope) }
+    }
+
+    private mutating func settleWrites(_ scope: inout Scope) {
         while true {
             if let covering = writes.takeCovering() {
                 cover(covering, &scope)
@@ -561,34 +566,4 @@ struct Coordinator: Sendable {
     }
 
     mutating func open(_ node: NodeNumber) { reads.open(node) }
-}
-
-extension Operation {
-    /// Whether the answer tells of values alone, and not of what replicas know of them.
-    fileprivate var showsNoContext: Bool {
-        switch self {
-        case .dynamoGet, .version: false
-        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
-            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
-            .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
-            .objectFrequency, .memoryUsage, .dump, .restore, .dynamoPut, .dynamoDelete,
-            .readEntry, .deleteUnchanged, .transaction:
-            true
-        }
-    }
-
-    /// Whether it sets a value, or leaves the key as it is.
-    fileprivate var mayKeepValue: Bool {
-        switch self {
-        case .set, .setIfAbsent, .restore: true
-        case .get, .setExpiring, .getSet, .getEx, .getDel, .append, .size, .getRange, .setRange,
-            .increment, .incrementDecimal, .getBit, .setBit, .bitCount, .bitPosition, .bitField,
-            .exists, .type, .touch, .expire, .timeToLive, .expireTime, .persist, .delete,
-            .objectEncoding, .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage,
-            .dump, .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged, .version,
-            .transaction:
-            false
-        }
-    }
 }

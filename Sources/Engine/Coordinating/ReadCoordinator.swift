@@ -125,7 +125,8 @@ struct ReadCoordinator: Sendable {
         // A stand-in's hints may be all that is asked for.
         if case .merge = next { return finish(id, isHeld: true, &objects, &scope) }
         late.schedule(id, atNs: lateNs, nowNs: nowNs)
-        return probe(id, replicas, order, &objects, &scope)
+        guard let avoided = avoided(replicas, order, nowNs: nowNs) else { return nil }
+        return probe(avoided, of: id, &objects, &scope)
     }
 
     private static func unattainable(
@@ -172,20 +173,21 @@ struct ReadCoordinator: Sendable {
         scope.batches.left(of: Hold(batch: objects.cache[slot].batch, isDurable: false))
     }
 
-    /// Asks a replica that reads have been avoiding, beside those that the read needs, so that it
-    /// is noticed when it is well again.
-    private mutating func probe(
-        _ id: UInt64, _ replicas: ReplicaSet, _ order: PlaceList, _ objects: inout ObjectStore,
-        _ scope: inout Scope
-    ) -> End? {
-        guard order.count > 1 else { return nil }
-        let last = order[order.count - 1]
+    /// The place of a replica that reads have been avoiding for long.
+    @inline(__always)
+    private func avoided(_ replicas: ReplicaSet, _ order: PlaceList, nowNs: UInt64) -> Int? {
         // Where fallbacks have to help there is no replica left to avoid.
-        guard last < replicas.primaries,
-            table.paces.isWorthAProbe(
-                replicas.nodes[last], besides: replicas.nodes[order[0]],
-                nowNs: scope.now.monotonicNs),
-            table.flights.look(id, { $0?.quorum.isAsked(last) }) == false, hedging.spend()
+        guard order.count > 1, case let last = order[order.count - 1], last < replicas.primaries
+        else { return nil }
+        let (node, better) = (replicas.nodes[last], replicas.nodes[order[0]])
+        return table.paces.isWorthAProbe(node, besides: better, nowNs: nowNs) ? last : nil
+    }
+
+    /// Asks it beside those that the read needs, so that it is noticed when it is well again.
+    private mutating func probe(
+        _ last: Int, of id: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope
+    ) -> End? {
+        guard table.flights.look(id, { $0?.quorum.isAsked(last) }) == false, hedging.spend()
         else { return nil }
         scope.counters.probes += 1
         let next = table.flights.update(id) { flight -> ReadQuorum.Effect in

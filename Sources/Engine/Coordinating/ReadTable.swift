@@ -47,6 +47,7 @@ struct ReadTable: Sendable {
         }
     }
 
+    @inline(__always)
     mutating func insert(_ flight: consuming ReadFlight) -> UInt64 {
         requestCount += flight.requestCount
         bytes += flight.payloadSize
@@ -138,7 +139,8 @@ struct ReadTable: Sendable {
 
     private mutating func end(_ flight: inout ReadFlight, _ objects: inout ObjectStore) {
         requestCount -= flight.requestCount
-        bytes -= flight.payloadSize
+        // None of them has a value, as a rule.
+        if bytes > 0 { bytes -= flight.payloadSize }
         (flight.compared, flight.isOverruled) = objects.endRead(slot: flight.slot)
     }
 

@@ -145,9 +145,9 @@ struct Intake: Sendable {
         {
             return heavy.postpone(request, &scope)
         }
-        let arrival = Arrival(request: request, atNs: scope.now.monotonicNs)
+        let arrival = Arrival(request: consume request, atNs: scope.now.monotonicNs)
         guard let slot = found else { return load(arrival, &scope) }
-        coordinator.begin(arrival, slot: slot, replicas, &scope)
+        coordinator.begin(consume arrival, slot: slot, replicas, &scope)
     }
 
     /// Lets a command wait until its key's object is in memory.

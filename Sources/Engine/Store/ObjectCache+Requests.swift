@@ -37,6 +37,12 @@ extension ObjectCache.Slot {
         return wasContested
     }
 
+    /// The object is counted as it is now: returns what it was counted as so far, and that.
+    mutating func noteLifetime() -> (before: Lifetime, after: Lifetime) {
+        let before = exchange(&counted, with: object.lifetime)
+        return (before, counted)
+    }
+
     /// Whether no request works on what is held of the key.
     var isIdle: Bool { reader == 0 && overwriter == 0 && !isContested && !isStandIn }
 

@@ -20,24 +20,27 @@ struct ObjectCache {
         var object: Object
         /// The batch that holds the last store of this object; 0 when it came from storage.
         var batch: UInt64 = 0
-        var size: Int32 = 0
         /// What the partition's tree has for the key.
         var mark = KeyMark.none
+        var size: Int32 = 0
+        /// What the partition's count of keys has for it. The object may change by several steps
+        /// before it is stored, and any of them may give it another deadline.
+        var counted = Lifetime.over
         /// In-flight requests that count on the slot staying where it is.
         var pins: Int32 = 0
         /// The quorum read of this key that is under way; 0 for none.
         var reader: UInt64 = 0
         /// The object as it was when that one asked the replicas, where it has changed since.
         var compared: ReadObject?
-        /// Whether an overwrite has gone over what that one asks for.
-        var isOverruled = false
         /// The last overwrite of this key made here, while it is under way; 0 for none.
         var overwriter: UInt64 = 0
-        /// Whether the object holds what that one may have to remove.
-        var isContested = false
         /// The write made here that has made the object what it is, which may have ended since; 0
         /// where it was something else.
         var writer: UInt64 = 0
+        /// Whether an overwrite has gone over what the reader asks for.
+        var isOverruled = false
+        /// Whether the object holds what the overwriter may have to remove.
+        var isContested = false
         var isUsedSince = true
         var isOccupied = true
         /// What hints tell of a key that this node is no primary of: never stored, and never read.

@@ -120,6 +120,7 @@ struct ObjectStore: Sendable {
         // What was read may be written and not yet durable.
         cache[slot].batch = scope.batches.written
         cache[slot].mark = mark
+        _ = cache.look(slot) { $0.noteLifetime() }
         settleStamps(slot: slot, &scope)
         pin(slot)
         return .ready(slot: slot, waiting)
@@ -134,7 +135,6 @@ struct ObjectStore: Sendable {
     ) -> (record: [UInt8], dot: Dot) {
         keepForReader(slot: slot, &scope)
         let stamp = nextStamp(slot: slot, &scope)
-        let before = cache.look(slot) { $0.object.lifetime }
         let dot: Dot
         switch mutation {
         case .plain(let plain):
@@ -160,7 +160,7 @@ struct ObjectStore: Sendable {
             $0.object.context.actorCount > actorsMax ? $0.object.encoded() : nil
         }
         prune(slot: slot, &scope)
-        let record = store(slot: slot, before: before, &scope)
+        let record = store(slot: slot, &scope)
         if record.count >= scope.work.bounds.sizeMin {
             scope.work.spend(Operation.storingCost * record.count)
         }
@@ -195,11 +195,10 @@ struct ObjectStore: Sendable {
 
     /// Puts the object in `slot` into this pass's batch and returns its record.
     ///
-    /// - Parameter before: of the value that it had in the last record.
     /// - Parameter given: the record, where it is known already.
     @discardableResult
     private mutating func store(
-        slot: Int, before: Lifetime, given: [UInt8]? = nil, _ scope: inout Scope
+        slot: Int, given: [UInt8]? = nil, _ scope: inout Scope
     ) -> [UInt8] {
         let record = given ?? cache.look(slot) { $0.object.encoded() }
         cache[slot].writer = 0
@@ -213,7 +212,7 @@ struct ObjectStore: Sendable {
         cache[slot].batch = scope.batches.open
         scope.batches.noteStore()
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
-        let after = cache.look(slot) { $0.object.lifetime }
+        let (before, after) = cache.look(slot) { $0.noteLifetime() }
         if after != before, scope.bug != .countsMissMerges || given == nil {
             // Whoever comes first to what is past its deadline: the sweeper, or another write.
             if case .until(let deadlineMs) = before, deadlineMs <= scope.now.wallMs {
@@ -273,8 +272,7 @@ struct ObjectStore: Sendable {
         let limit = scope.dots.stampLimit(scope.now)
         guard cache.look(slot, { $0.object.latestStamp }) > limit else { return }
         settle(slot: slot, &scope)
-        let before = cache.look(slot) { $0.object.lifetime }
-        store(slot: slot, before: before, &scope)
+        store(slot: slot, &scope)
     }
 
     private mutating func settle(slot: Int, _ scope: inout Scope) {
@@ -322,7 +320,6 @@ struct ObjectStore: Sendable {
         let wasCut =
             !cache[slot].isStandIn && cache.noticeAmnesia(incoming.context, slot: slot, &scope)
         if !isAnswer { keepForReader(slot: slot, &scope) }
-        let before = cache.look(slot) { $0.object.lifetime }
         guard merge(incoming, slot: slot, scope.bug) else { return nil }
         if cache[slot].overwriter != 0 { noteContest(slot: slot, &scope) }
         // A read merges all copies before it lets anything expire: see `ReadCoordinator`.
@@ -330,7 +327,7 @@ struct ObjectStore: Sendable {
         if wasCut { renewActor(slot: slot, &scope) }
         prune(slot: slot, &scope)
         let isIncoming = record != nil && cache.look(slot) { $0.object == incoming }
-        store(slot: slot, before: before, given: isIncoming ? record : nil, &scope)
+        store(slot: slot, given: isIncoming ? record : nil, &scope)
         return nil
     }
 
@@ -364,7 +361,7 @@ struct ObjectStore: Sendable {
         if scope.bug != .trustsTreesOfDamage { trees.doubt(key.position) }
         if scope.bug != .healsUnderOldActor { renewActor(slot: slot, &scope) }
         prune(slot: slot, &scope)
-        store(slot: slot, before: .over, &scope)
+        store(slot: slot, &scope)
         return slot
     }
 
@@ -372,8 +369,7 @@ struct ObjectStore: Sendable {
     mutating func rewrite(slot: Int, _ scope: inout Scope) {
         scope.counters.recordsHealed += 1
         trees.doubt(cache[slot].key.position)
-        let lifetime = cache.look(slot) { $0.object.lifetime }
-        store(slot: slot, before: lifetime, &scope)
+        store(slot: slot, &scope)
     }
 
     // MARK: Tombstones
@@ -382,7 +378,6 @@ struct ObjectStore: Sendable {
     /// an actor that the key has never had.
     mutating func purge(slot: Int, _ scope: inout Scope) {
         scope.counters.tombstonesPurged += 1
-        let before = look(at: slot) { $0.lifetime }
         let batch = scope.batches.open
         let (key, mark, actor) = cache.look(slot) { $0.purge(in: batch, by: scope.settings.node) }
         if scope.bug != .purgeReusesActors { scope.dots.notePurged(ownEpochMs: actor) }
@@ -390,8 +385,9 @@ struct ObjectStore: Sendable {
         if scope.bug != .treesOutlivePurge {
             trees.note(key.position, name, from: mark, to: .none)
         }
+        let (before, after) = cache.look(slot) { $0.noteLifetime() }
         vnodes.note(
-            key.position, scope.routing.partitioning, from: before, to: .over,
+            key.position, scope.routing.partitioning, from: before, to: after,
             nowMs: scope.now.wallMs)
         scope.batches.noteStore()
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
@@ -400,11 +396,11 @@ struct ObjectStore: Sendable {
 
     /// Takes actors of members that are gone out of the context in `slot`: all replicas do.
     mutating func retireDeparted(slot: Int, _ scope: inout Scope) {
-        let (before, actors) = look(at: slot) { ($0.lifetime, scope.retirable(in: $0)) }
+        let actors = look(at: slot) { scope.retirable(in: $0) }
         guard !actors.isEmpty else { return }
         scope.counters.actorsRetired += UInt64(actors.count)
         cache[slot].object.retire(actors)
-        store(slot: slot, before: before, &scope)
+        store(slot: slot, &scope)
     }
 
     /// Merges what a replica that has purged more holds of the key, and drops what is not known to
@@ -416,15 +412,13 @@ struct ObjectStore: Sendable {
         guard cache.look(slot, { $0.isIdle }) else { return false }
         var rest = cache[slot].object
         if rest.hasValue, rest.forgetEntries(untilMs: cutMs, notIn: theirs.context) {
-            let (before, ownMs) = look(at: slot) {
-                ($0.lifetime, $0.context.newestEpochMs(of: scope.settings.node))
-            }
+            let ownMs = look(at: slot) { $0.context.newestEpochMs(of: scope.settings.node) }
             if rest.entries.isEmpty {
                 purge(slot: slot, &scope)
             } else {
                 scope.dots.notePurged(ownEpochMs: ownMs)
                 cache[slot].object = rest
-                store(slot: slot, before: before, &scope)
+                store(slot: slot, &scope)
             }
         }
         // What cannot be taken now is missing like anything else that was missed.
@@ -525,12 +519,11 @@ struct ObjectStore: Sendable {
         let nowMs = scope.expiredMs
         guard cache[slot].object.wantsExpiry(nowMs: nowMs) else { return }
         guard !cache[slot].isStandIn else { return cache[slot].object.expire(nowMs: nowMs) }
-        let before = cache.look(slot) { $0.object.lifetime }
         cache[slot].object.expire(nowMs: nowMs)
         if scope.bug == .expiryDropsEntries {
             cache[slot].object.dropEntries(upTo: cache[slot].object.latestStamp)
         }
-        store(slot: slot, before: before, &scope)
+        store(slot: slot, &scope)
     }
 
     mutating func recount(

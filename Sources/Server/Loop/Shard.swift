@@ -137,11 +137,8 @@ final class Shard {
     func apply(_ event: consuming ShardEvent) {
         // Commands of others wait here, who may have given them up while the process stood still.
         if dataPlane.isAwaitingBegin(atNs: loop.now.monotonicNs) { loop.readClocks() }
-        var more: [ShardEffect] = []
-        swap(&more, &effects)
-        dataPlane.apply(event, now: now, into: &more)
-        swap(&more, &effects)
-        carryOut()
+        dataPlane.apply(event, now: now, into: &effects)
+        if !effects.isEmpty { carryOut() }
     }
 
     /// Whether anybody still waits for what is read.
@@ -275,9 +272,7 @@ final class Shard {
         // Moved out one by one: a copy counts references to all that an effect holds. What follows
         // from carrying them out comes after them.
         while !effects.isEmpty {
-            var due = spareEffects
-            spareEffects = []
-            swap(&due, &effects)
+            var due = exchange(&effects, with: exchange(&spareEffects, with: []))
             for index in due.indices {
                 var effect = ShardEffect.requestSync
                 swap(&effect, &due[index])
