@@ -15,7 +15,7 @@ using rocksdb::BytewiseComparator;
 using rocksdb::Slice;
 
 // A put compares some ninety pairs of keys, which are short, and whose first eight bytes, a position,
-// decide as a rule: word by word that takes half the instructions of a call of memcmp.
+// decide as a rule: word by word that takes fewer instructions than a call of memcmp.
 class PositionFirst final : public rocksdb::Comparator {
  public:
   const char *Name() const override { return BytewiseComparator()->Name(); }
@@ -23,14 +23,17 @@ class PositionFirst final : public rocksdb::Comparator {
   int Compare(const Slice &one, const Slice &other) const override {
     const size_t common = std::min(one.size(), other.size());
     if (common < kWord) return CompareShort(one, other);
-    // The last word overlaps the one before it.
-    size_t at = 0;
-    const size_t last = common - kWord;
-    while (at < last && Word(one, at) == Word(other, at)) at += kWord;
-    at = std::min(at, last);
-    const uint64_t left = Word(one, at), right = Word(other, at);
-    if (left != right) return be64toh(left) < be64toh(right) ? -1 : 1;
-    return (one.size() > other.size()) - (one.size() < other.size());
+    uint64_t left = Word(one, 0), right = Word(other, 0);
+    for (size_t at = kWord; left == right; at += kWord) {
+      if (at + kWord >= common) {
+        // The last word overlaps the one before it.
+        left = Word(one, common - kWord), right = Word(other, common - kWord);
+        if (left != right) break;
+        return (one.size() > other.size()) - (one.size() < other.size());
+      }
+      left = Word(one, at), right = Word(other, at);
+    }
+    return be64toh(left) < be64toh(right) ? -1 : 1;
   }
 
   using Comparator::CompareWithoutTimestamp;

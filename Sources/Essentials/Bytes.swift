@@ -32,7 +32,7 @@ extension [UInt8] {
     }
 
     /// Appends a varint length and then the bytes.
-    @inlinable
+    @inlinable @inline(__always)
     public mutating func appendSized(_ bytes: [UInt8]) {
         appendVarint(UInt64(bytes.count))
         append(contentsOf: bytes)

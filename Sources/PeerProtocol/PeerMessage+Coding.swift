@@ -38,8 +38,12 @@ extension PeerMessage {
         case .write(
             let id, let key, let wantsDurability, let record, let patienceMs, let wantsUncovered):
             Self.encode(Kind.write, id, patienceMs, key, into: &bytes)
-            bytes.append((wantsDurability ? 1 : 0) | (wantsUncovered ? 2 : 0))
-            bytes.appendSized(record)
+            let size = UInt64(record.count)
+            bytes.append(addingCapacity: 1 + UInt64.varintSizeMax) { out in
+                out.append((wantsDurability ? 1 : 0) | (wantsUncovered ? 2 : 0))
+                out.appendVarint(size)
+            }
+            bytes.append(contentsOf: record)
         case .hint, .handoff, .handedOver, .hintsWanted, .hintsKept: encodeHint(into: &bytes)
         case .check(let id, let key, let fingerprint, let patienceMs):
             Self.encode(Kind.check, id, patienceMs, key, into: &bytes)

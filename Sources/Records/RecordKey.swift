@@ -18,10 +18,12 @@ public enum RecordKey {
 
     /// The record that holds a key's context and, for a string, its value.
     public static func head(of key: ObjectKey) -> [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(8 + 3 + key.bytes.count + 1)
-        bytes.appendBigEndian(key.position.rawValue)
-        bytes.appendSized(key.bytes)
+        let (position, size) = (key.position.rawValue, key.bytes.count)
+        var bytes = [UInt8](capacity: 8 + UInt64.varintSizeMax + size + 1) { head in
+            head.appendLittleEndian(position.byteSwapped)
+            head.appendVarint(UInt64(size))
+        }
+        bytes.append(contentsOf: key.bytes)
         bytes.append(headKind)
         return bytes
     }

@@ -60,8 +60,9 @@ public struct WriteBatch: Sendable {
     public private(set) var count = 0 {
         didSet {
             let value = UInt32(count)
+            var header = small.mutableSpan
             for index in 0..<4 {
-                small[8 + index] = UInt8(truncatingIfNeeded: value >> (8 * UInt32(index)))
+                header[8 + index] = UInt8(truncatingIfNeeded: value >> (8 * UInt32(index)))
             }
         }
     }

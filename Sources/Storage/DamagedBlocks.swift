@@ -9,6 +9,8 @@ public struct DamagedBlocks: Sendable, Equatable {
     /// Their records have keys from `start` on, and before `end`.
     public let start: [UInt8]
     public let end: [UInt8]
+    /// Where the first of them lies in the file.
+    let offset: UInt64
 }
 
 /// Where a block lies whose checksum is wrong, as RocksDB's error tells it.

@@ -215,6 +215,8 @@ public final class MemoryStorage: StorageEngine {
     /// Nor are there tables.
     public func findDamagedBlocks(countMax: Int) -> [DamagedBlocks] { [] }
 
+    public func forgetCachedBlocks() {}
+
     public func giveUp(_ blocks: DamagedBlocks) -> Int { 0 }
 
     public func flush() {}

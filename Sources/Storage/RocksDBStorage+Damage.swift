@@ -1,4 +1,5 @@
 internal import CRocksDB
+internal import Glibc
 public import Records
 internal import Synchronization
 
@@ -54,6 +55,9 @@ extension RocksDBStorage {
 
 /// Getting rid of damaged blocks: see `BlockPlace`.
 extension RocksDBStorage {
+    /// Longer than a read holds on to a block.
+    private static let readUsMax: UInt32 = 20_000
+
     /// Remembers the table that an error tells of, if it does.
     func suspectTable(of reason: String) {
         guard let place = BlockPlace(error: reason) else { return }
@@ -85,21 +89,31 @@ extension RocksDBStorage {
                     KeyNumber(start).next(upTo: KeyNumber(last)) {
                         table.defect(at: $0.key) == nil
                     }?.key
-                found.append(DamagedBlocks(table: name, start: start, end: from ?? last + [0]))
+                found.append(
+                    DamagedBlocks(
+                        table: name, start: start, end: from ?? last + [0], offset: place.offset))
             }
         }
         return found
     }
 
+    public func forgetCachedBlocks() {
+        checkOpen()
+        unsafe rocksdb_cache_set_capacity(handles.cache, 0)
+        // A block that is being read goes when that ends.
+        usleep(Self.readUsMax)
+        unsafe rocksdb_cache_set_capacity(handles.cache, options.blockCacheBytes)
+    }
+
     public func giveUp(_ blocks: DamagedBlocks) throws(StorageError) -> Int {
         checkOpen()
         guard let table = TableReader(options.directory + "/" + blocks.table) else { return 0 }
-        // What lies behind them has not been given back, if it is damaged, too.
+        // Blocks beside them may have gone bad meanwhile: nobody has given back what these held.
         let behind = table.defect(at: blocks.end).flatMap { BlockPlace(error: $0) }
         var blanked: [BlockPlace] = []
         while let defect = table.read(from: blocks.start, { key, _ in key == blocks.start }),
             let place = BlockPlace(error: defect), place.endOffset <= table.dataSize,
-            place != behind
+            place.offset >= blocks.offset, place != behind
         {
             guard place != blanked.last else { throw .corrupt(reason: defect) }
             try place.blank(in: options.directory)

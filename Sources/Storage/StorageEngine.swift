@@ -92,6 +92,10 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// since the last call. Reads these tables whole: never on a loop.
     func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks]
 
+    /// Empties the cache of blocks, in which a sound copy of one hides that the disk has damaged
+    /// it. Reads are slower for a while. Never on a loop.
+    func forgetCachedBlocks()
+
     /// Takes the blocks for empty from now on, so that their table can be merged again; returns how
     /// many they were. Never on a loop.
     ///

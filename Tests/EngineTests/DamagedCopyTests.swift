@@ -67,6 +67,19 @@ import Testing
         #expect(object.context.counter(of: own) == 3)
     }
 
+    /// One that is only busy may know more.
+    @Test(arguments: [PeerMessage.Refusal.unreadable, .overloaded])
+    func `of two damaged copies the third heals each`(refusal: PeerMessage.Refusal) throws {
+        var replica = try makeReplica()
+        replica.apply(.damageFound([], keys: [ObjectKey(key)]))
+        replica.failLoad()
+        let id = try #require(replica.checks.last)
+        replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 2)
+        #expect(replica.stored == 0)
+        replica.answer(.refused(id: id, refusal), from: 3)
+        #expect(replica.stored == (refusal == .unreadable ? 1 : 0))
+    }
+
     @Test func `one other replica is not enough to heal, and a read of one is answered`() throws {
         var replica = try makeReplica()
         replica.request("k", r: 1, timeoutMs: 1000)

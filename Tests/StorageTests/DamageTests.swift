@@ -14,9 +14,11 @@ import Testing
         }
         try storage.flush()
         storage.close()
-        let table = try #require(
-            try scratch.files(".sst").max { try Damage.size($0) < Damage.size($1) })
-        for part in parts { try Damage.flipBit(table, at: part) }
+        for part in parts { try Damage.flipBit(largestTable(scratch), at: part) }
+    }
+
+    private func largestTable(_ scratch: Scratch) throws -> String {
+        try #require(try scratch.files(".sst").max { try Damage.size($0) < Damage.size($1) })
     }
 
     /// Opens the same, and lets a compaction meet the damage.
@@ -150,8 +152,37 @@ import Testing
         #expect(try storage.hiddenKeys(behind: blocks) == [])
         #expect(try storage.giveUp(blocks) == 1)
         _ = try storage.reclaim(.objects, from: [], to: [0xFF])
-        #expect(try !scratch.files(".sst").contains { "\($0)".hasSuffix(blocks.table) })
+        #expect(try !scratch.files(".sst").contains { $0.hasSuffix(blocks.table) })
         #expect(try storage.waitForMergesAgain())
+    }
+
+    /// Else its records would seem to be there until the block is given up.
+    @Test func `a sound copy of a block in memory can be forgotten`() throws {
+        let scratch = try Scratch()
+        try damaged(scratch, at: [])
+        let storage = try scratch.open()
+        defer { storage.close() }
+        #expect(!isUnreadable(0, storage))
+        try Damage.flipBit(largestTable(scratch), at: 0)
+        #expect(!isUnreadable(0, storage))
+        storage.forgetCachedBlocks()
+        #expect(isUnreadable(0, storage))
+    }
+
+    @Test func `blocks that go bad beside those that were found are not given up`() throws {
+        let scratch = try Scratch()
+        try damaged(scratch)
+        let storage = try scratch.open()
+        defer { storage.close() }
+        let lost = (0..<5000).filter { isUnreadable($0, storage) }
+        let blocks = try #require(try storage.findDamagedBlocks(countMax: 100).first)
+        for step in 1...20 {
+            try Damage.flipBit(largestTable(scratch), at: 0.4895 + Double(step) / 1000)
+        }
+        storage.forgetCachedBlocks()
+        #expect(try storage.giveUp(blocks) <= 1)
+        #expect(isUnreadable(lost[0] - 1, storage))
+        #expect(isUnreadable(lost[lost.count - 1] + 1, storage))
     }
 
     /// They would come back with the block that has their deletions.
@@ -166,8 +197,7 @@ import Testing
         _ = try storage.write(batch, mayStall: true)
         try storage.flush()
         storage.close()
-        let newer = try scratch.files(".sst").max { try Damage.size($0) < Damage.size($1) }
-        try Damage.flipBit(try #require(newer), at: 0)
+        try Damage.flipBit(largestTable(scratch), at: 0)
         storage = try scratch.open()
         try #require(isUnreadable(7, storage))
         let blocks = try #require(try storage.findDamagedBlocks(countMax: 100).first)

@@ -140,15 +140,16 @@ struct Coordinator: Sendable {
         _ mutation: ObjectMutation, _ reply: Reply, _ arrival: Arrival, slot: Int,
         _ replicas: ReplicaSet, _ scope: inout Scope
     ) {
-        let request = arrival.request
-        guard !scope.refuseTooOld(request) else { return }
+        guard !scope.refuseTooOld(arrival.request) else { return }
         let unreached = scope.routing.unreachedPlaces(of: replicas)
-        guard !writes.refuseUnattainable(request, replicas, unreached, &scope) else { return }
+        guard !writes.refuseUnattainable(arrival.request, replicas, unreached, &scope) else {
+            return
+        }
         scope.counters.writes += 1
         if objects.cache[slot].isStandIn { scope.counters.standInWrites += 1 }
         let isOverwrite =
             mutation.isOverwrite && scope.bug != .ignoresUncovered
-            && !scope.hasSeenAll(request, replicas, unreached)
+            && !scope.hasSeenAll(arrival.request, replicas, unreached)
         let (record, dot) = objects.write(mutation, slot: slot, &scope)
         var reply = reply
         if case .dynamo(_, let seen) = mutation {

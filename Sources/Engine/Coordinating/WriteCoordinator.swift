@@ -114,30 +114,30 @@ struct WriteCoordinator: Sendable {
         _ record: [UInt8], _ reply: Reply, _ arrival: Arrival, _ replicas: ReplicaSet,
         _ unreached: PlaceSet, slot: Int, isOverwrite: Bool, _ scope: inout Scope
     ) -> (id: UInt64, isAwaited: Bool)? {
-        let request = arrival.request
-        let bounded = request.consistency.bounded(by: replicas.primaries)
+        let bounded = arrival.request.consistency.bounded(by: replicas.primaries)
         let isPrimary = replicas.isHeldHere
         guard replicas.holders > 1 || !isPrimary else {
             let isDurable = scope.settings.acknowledgesDurable || bounded.dw > 0
             if isDurable { scope.syncSoon() }
             let isEarly = scope.bug == .countsOwnEarly
             let hold = Hold(batch: scope.batches.open, isDurable: isDurable)
-            scope.respond(to: request.origin, reply, after: isEarly ? .none : hold)
+            scope.respond(to: arrival.request.origin, reply, after: isEarly ? .none : hold)
             return nil
         }
         let bug = scope.bug
         let other = replicas.succession {
-            requirement(request.consistency.bounded(by: $0), bug)
+            requirement(arrival.request.consistency.bounded(by: $0), bug)
         }
         let succession = bug == .writesToFormerOnly ? nil : other
         var flight = WriteFlight(
             quorum: WriteQuorum(
                 primaries: replicas.holders, requirement: requirement(bounded, bug), succession),
-            replicas: replicas, origin: request.origin, reply: reply, key: request.key,
+            replicas: replicas, origin: arrival.request.origin, reply: reply,
+            key: arrival.request.key,
             record: record, startedNs: arrival.atNs,
             deadlineNs: scope.atLeastATick(arrival.deadlineNs),
             wantsUncovered: isOverwrite && isPrimary, order: scope.counters.writes,
-            command: WriteFlight.Command(request, beside: bytes))
+            command: WriteFlight.Command(arrival.request, beside: bytes))
         let isAwaited = isOverwrite && isPrimary && 2 * bounded.w > replicas.primaries
         if isAwaited { flight.slot = Int32(slot) }
         return (launch(consume flight, unreached, &scope), isAwaited)
@@ -172,7 +172,7 @@ struct WriteCoordinator: Sendable {
         if isDurable { scope.syncSoon() }
         let (key, deadlineNs) = (flight.key, flight.deadlineNs)
         let wantsUncovered = flight.wantsUncovered
-        let id = flights.insert(flight)
+        let id = flights.insert(consume flight)
         let patienceMs = scope.patienceMs(until: deadlineNs)
         let message = PeerMessage.write(
             id: id, key: PeerKey(key), wantsDurability: wantsDurability, record: record,
@@ -351,6 +351,7 @@ struct WriteCoordinator: Sendable {
         keepHints(of: flight, &scope)
     }
 
+    @inline(__always)
     private mutating func remove(_ id: UInt64) -> WriteFlight? {
         guard let flight = flights.remove(id) else { return nil }
         recordBytes -= flight.record.count
@@ -591,9 +592,4 @@ struct WriteCoordinator: Sendable {
         scope.respond(to: flight.origin, ClientError.abandoned)
         return reads
     }
-}
-
-extension WriteQuorum.Shortfall {
-    /// What there are too few of, in words.
-    var noun: String { kind == .primaries ? "primaries" : "replicas" }
 }

@@ -177,3 +177,8 @@ extension WriteFlight {
         return (rest, isOpen, overwrite.leavesValue)
     }
 }
+
+extension WriteQuorum.Shortfall {
+    /// What there are too few of, in words.
+    var noun: String { kind == .primaries ? "primaries" : "replicas" }
+}

@@ -125,7 +125,8 @@ extension DataPlane {
             QuestionKind(of: id) == nil
                 || healer.exchanges.mayBePast(scope.routing.partition(of: key))
         {
-            return scope.refuse(id, .unreadable, link)
+            // Who heals a copy must not take this one for lost: it will answer later.
+            return scope.refuse(id, QuestionKind(of: id) == .rescue ? .late : .unreadable, link)
         }
         guard let slot = intake.coordinator.objects.find(key, &scope) else {
             guard patienceMs > 0 else { return scope.dropLate(id, link) }

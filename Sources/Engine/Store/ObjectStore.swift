@@ -201,16 +201,14 @@ struct ObjectStore: Sendable {
         slot: Int, given: [UInt8]? = nil, _ scope: inout Scope
     ) -> [UInt8] {
         let record = given ?? cache.look(slot) { $0.object.encoded() }
-        cache[slot].writer = 0
+        let batch = scope.batches.open
+        cache.look(slot) { ($0.writer, $0.batch) = (0, batch) }
+        scope.batches.noteStore()
         guard !cache[slot].isStandIn else {
             // Only hints bring it to the disk: this pass's batch has this node's.
-            cache[slot].batch = scope.batches.open
-            scope.batches.noteStore()
             cache.resize(slot, writtenBatch: scope.batches.written)
             return record
         }
-        cache[slot].batch = scope.batches.open
-        scope.batches.noteStore()
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
         let (before, after) = cache.look(slot) { $0.noteLifetime() }
         if after != before, scope.bug != .countsMissMerges || given == nil {

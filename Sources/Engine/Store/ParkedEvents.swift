@@ -192,6 +192,14 @@ extension ParkedEvents.Event {
         }
     }
 
+    /// Whether it is there to give this replica what it lacks.
+    var isHealing: Bool {
+        switch self {
+        case .restoration, .handoff: true
+        case .request, .write, .cover, .check, .describe, .expiry, .tombstone, .past: false
+        }
+    }
+
     /// What is answered where that does not help. Whoever hands hints over goes on with others.
     var unreadable: PeerMessage.Refusal {
         if case .handoff = self { .corrupt } else { .unreadable }

@@ -17,6 +17,10 @@ internal import Records
 /// writes. Only who heals a copy of its own does not: two replicas whose copies are both damaged
 /// would wait for each other.
 ///
+/// Where so many copies are damaged that no such majority is left, nobody will ever tell more than
+/// the sound ones. Healing in the background then takes what these hold, once all have answered:
+/// else the key could never be read or written again.
+///
 /// Confined to its shard.
 struct Rescues: Sendable {
     /// One key's. Its question is a `check` with a fingerprint that no object has.
@@ -31,10 +35,15 @@ struct Rescues: Sendable {
         /// All that has been told, merged.
         var object = Object()
         var answered = 0
+        /// Other replicas that may have a copy: all that have not said that theirs is damaged.
+        var sound: Int
         /// What wants the object, in its order.
         var waiters: [ParkedEvents.Waiter]
 
-        var isEnough: Bool { answered >= needed }
+        var isEnough: Bool {
+            answered >= needed
+                || answered > 0 && answered == sound && waiters.contains(where: \.event.isHealing)
+        }
         /// Whether there is nothing to wait for any more.
         var isOver: Bool { isEnough || asked.isEmpty }
     }
@@ -68,7 +77,7 @@ struct Rescues: Sendable {
         rescues.append(
             Rescue(
                 id: id, key: key, deadlineNs: deadlineNs, needed: needed,
-                asked: reachable, waiters: waiters))
+                asked: reachable, sound: others.count, waiters: waiters))
         let check = PeerMessage.check(
             id: id, key: PeerKey(key), fingerprint: KeyInquiries.fingerprint,
             patienceMs: scope.patienceMs(until: deadlineNs))
@@ -100,15 +109,18 @@ struct Rescues: Sendable {
             object = nil
         }
         if scope.routing.flushStamp > .zero { object?.dropEntries(upTo: scope.routing.flushStamp) }
-        return note(id, node, object)
+        return note(id, node, object, isDamaged: answer == .refused(id: id, .unreadable))
     }
 
     /// Takes note of what a replica holds, nil: of its silence.
-    private mutating func note(_ id: UInt64, _ node: NodeNumber, _ object: Object?) -> Rescue? {
+    private mutating func note(
+        _ id: UInt64, _ node: NodeNumber, _ object: Object?, isDamaged: Bool = false
+    ) -> Rescue? {
         guard let index = rescues.firstIndex(where: { $0.id == id }),
             let place = rescues[index].asked.firstIndex(of: node)
         else { return nil }
         rescues[index].asked.remove(at: place)
+        if isDamaged { rescues[index].sound -= 1 }
         if let object {
             rescues[index].answered += 1
             _ = rescues[index].object.merge(object)

@@ -130,10 +130,6 @@ final class Shard {
     // MARK: Events
 
     /// Gives an event to the data plane and carries out what follows from it.
-    ///
-    /// A property that others work on in place is checked for a second user at each access. So
-    /// lists and buffers that every request passes are taken out while somebody works on them,
-    /// here and in the sessions and links, and put back.
     func apply(_ event: consuming ShardEvent) {
         // Commands of others wait here, who may have given them up while the process stood still.
         if dataPlane.isAwaitingBegin(atNs: loop.now.monotonicNs) { loop.readClocks() }

@@ -182,7 +182,7 @@ struct PeerQueue: Sendable {
 final class DirtyPeers {
     private var links: [PeerOutput] = []
 
-    /// Taken out meanwhile, and put back: see `Shard.apply`.
+    /// Taken out meanwhile, and put back: a property is looked up at each access.
     func add(_ output: PeerOutput) {
         var all: [PeerOutput] = []
         swap(&all, &links)

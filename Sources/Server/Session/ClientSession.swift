@@ -427,7 +427,7 @@ final class ClientSession: StreamHandler {
         switch replyMode {
         case .off, .skipThis: break
         case .on, .skipNext:
-            // Taken out meanwhile, and put back: see `Shard.apply`.
+            // Taken out meanwhile, and put back: a property is looked up at each access.
             var pieces = ReplyOutput()
             swap(&pieces, &output)
             let size = pieces.count

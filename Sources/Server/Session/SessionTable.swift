@@ -107,7 +107,7 @@ final class DirtySessions {
     /// Those that go on at the end of a pass, once others have been read from.
     private var later: [ClientSession] = []
 
-    /// Taken out meanwhile, and put back: see `Shard.apply`.
+    /// Taken out meanwhile, and put back: a property is looked up at each access.
     func add(_ session: ClientSession) {
         var all: [ClientSession] = []
         swap(&all, &sessions)

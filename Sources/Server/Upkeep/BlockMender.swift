@@ -8,14 +8,16 @@ internal import Storage
 /// Makes tables with damaged blocks whole again, while the node serves.
 ///
 /// 1. Wherever a read, a scan or a merge has met damage, its table is looked through.
-/// 2. The shards read the partitions concerned, so that their trees lack what is lost, and compare
-///    them with all other replicas, who give it back.
+/// 2. The shards read the partitions concerned, from the disk, so that their trees lack what is
+///    lost, and compare them with all other replicas, who give it back.
 /// 3. What would come to light from older tables is fetched from the others as well: the damaged
 ///    block may have held its deletion.
 /// 4. Once all that is durable, the blocks are given up.
+/// 5. The partitions are read and compared once more: the disk may have gone on failing meanwhile.
 ///
-/// Until then a key in such a block cannot be read, which is not the same as absent. Without other
-/// replicas it stays so. Nothing of this is stored: after a restart the damage is met again.
+/// Until it is given up, a key in such a block cannot be read, which is not the same as absent.
+/// Without other replicas it stays so. Nothing of this is stored: after a restart the damage is met
+/// again.
 ///
 /// Blocks: used by one worker at a time.
 struct BlockMender: Sendable {
@@ -35,6 +37,8 @@ struct BlockMender: Sendable {
     /// When the shards were told of these; nil where they have yet to be.
     private var toldNs: UInt64?
     private var haveActorsChanged = false
+    /// What this round has given up.
+    private var mended: [Damage] = []
 
     /// Called about once a second.
     mutating func step(_ services: any UpkeepServices) throws(StorageError) {
@@ -42,7 +46,10 @@ struct BlockMender: Sendable {
         if waiting.isEmpty || isOverdue { try begin(services) }
         guard !waiting.isEmpty else { return }
         let partitions = Set(waiting.flatMap(\.partitions)).sorted()
-        guard let toldNs else { return toldNs = services.heal(partitions, keys: []) }
+        guard let toldNs else {
+            services.storage.forgetCachedBlocks()
+            return toldNs = services.heal(partitions, keys: [])
+        }
         let whole = services.whole(among: partitions, sinceNs: toldNs)
         let ready = try takeReady(whole, services)
         guard !ready.isEmpty else { return }
@@ -56,12 +63,14 @@ struct BlockMender: Sendable {
         }
         var count = 0
         for damage in ready { count += try services.storage.giveUp(damage.blocks) }
-        services.log.info(
-            "damaged blocks are replaced by what other replicas hold",
+        mended += ready
+        services.log.warn(
+            "damaged blocks are given up: what no other replica held of them is lost",
             ["blocks": .integer(count), "left": .integer(waiting.count)])
     }
 
     private mutating func begin(_ services: any UpkeepServices) throws(StorageError) {
+        guard try mended.isEmpty || finish(services) else { return }
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
         func index(of key: [UInt8]) -> Int {
@@ -72,6 +81,20 @@ struct BlockMender: Sendable {
             return Damage(
                 blocks: blocks, partitions: indices.map { PartitionID(rawValue: UInt16($0)) })
         }
+    }
+
+    /// False where some loop is too busy to hear of it.
+    private func finish(_ services: any UpkeepServices) throws(StorageError) -> Bool {
+        services.storage.forgetCachedBlocks()
+        let partitions = Set(mended.flatMap(\.partitions)).sorted()
+        guard services.heal(partitions, keys: []) != nil else { return false }
+        // Merged with what was given back, a table lies elsewhere on the disk, and has another
+        // name: backups would go on using the damaged copy that they have under this one.
+        var tables = Set(waiting.map(\.blocks.table))
+        for blocks in mended.map(\.blocks) where tables.insert(blocks.table).inserted {
+            _ = try services.storage.reclaim(.objects, from: blocks.start, to: blocks.end)
+        }
+        return true
     }
 
     /// Takes out those in whose blocks nothing is that is not elsewhere by now.

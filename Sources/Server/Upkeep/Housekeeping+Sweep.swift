@@ -26,8 +26,8 @@ extension Housekeeping {
     }
 
     private func arm(_ host: any UpkeepHost, _ start: [UInt8], _ beganNs: UInt64?) {
-        let pauseMs = start.isEmpty ? Self.walkPauseMs : Self.stepPauseMs
-        host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self] in
+        let pauseMs = start.isEmpty ? Self.walkPauseMs : host.lengthened(pauseMs: Self.stepPauseMs)
+        host.loop.after(ms: pauseMs) { [self] in
             let beganNs = beganNs ?? SystemClock.monotonicNs()
             let isAccepted = services.backgroundWorkers.submit {
                 self.sweepStep(from: start, beganNs: beganNs)
