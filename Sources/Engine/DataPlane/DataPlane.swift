@@ -77,11 +77,7 @@ public struct DataPlane: Sendable {
             healer.close(node)
             intake.close(node)
             giveUp(on: node)
-        case .peerJudged(let node, let liveness):
-            scope.routing.judge(node, liveness)
-            // A process that stands still closes no connection.
-            if liveness == .dead { giveUp(on: node) }
-            if liveness == .alive { hurry(to: node) }
+        case .peerJudged(let node, let liveness): judge(node, liveness)
         case .topologyAdopted(let topology): adopt(topology)
         case .suspended(let reason): suspend(reason)
         case .forgotten(let upToMs):
@@ -165,6 +161,13 @@ public struct DataPlane: Sendable {
     }
 
     // MARK: Peers that come and go
+
+    private mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
+        scope.routing.judge(node, liveness)
+        // A process that stands still closes no connection.
+        if liveness == .dead { giveUp(on: node) }
+        if liveness == .alive { hurry(to: node) }
+    }
 
     /// The node can be reached again: it may have missed something.
     private mutating func hurry(to node: NodeNumber) {

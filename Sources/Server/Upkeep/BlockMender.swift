@@ -70,7 +70,7 @@ struct BlockMender: Sendable {
     }
 
     private mutating func begin(_ services: any UpkeepServices) throws(StorageError) {
-        guard try mended.isEmpty || finish(services) else { return }
+        if !mended.isEmpty, try !finish(services) { return }
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
         func index(of key: [UInt8]) -> Int {
