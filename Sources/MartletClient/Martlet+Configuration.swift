@@ -9,6 +9,14 @@ extension Martlet {
         public var timeout = Duration.seconds(5)
         /// How long a read waits for one node before another is asked, too.
         public var readPatience = Duration.seconds(1)
+        /// Whether a read of a key does so sooner: after four times what that node has taken
+        /// lately, 10 ms at least. With all other repetitions that adds a fifth to the calls at
+        /// most.
+        public var hedgesReads = true
+        /// After so long without work a connection is asked whether its node is still there.
+        public var keepAlive = Duration.seconds(5)
+        /// Who hears of calls and connections, for metrics, logs and traces.
+        public var observer: (any ClientObserver)?
         /// How the node is chosen among those that hold a key.
         public var balancing = Balancing.powerOfTwoChoices
         /// More than one is of use where large values would keep small ones waiting.
@@ -37,9 +45,11 @@ extension Martlet {
             pool.connectionsPerNode = connectionsPerNode
             pool.greeting = greeting
             pool.balancing = balancing
+            pool.checkNs = keepAlive.clampedNs
             pool.seed = .random(in: 0 ... .max)
             return Switchboard.Settings(
-                pool: pool, readPatienceNs: readPatience.clampedNs, callsMax: callsMax)
+                pool: pool, readPatienceNs: readPatience.clampedNs, callsMax: callsMax,
+                hedgesReads: hedgesReads)
         }
 
         /// The commands with which a connection begins.

@@ -35,7 +35,8 @@ public struct Martlet: Sendable {
     public init(_ configuration: Configuration) throws {
         let settings = try configuration.settings()
         do {
-            carrier = try Network(settings)
+            let network = try Network(settings, configuration.observer)
+            carrier = configuration.observer?.observing(network) ?? network
         } catch {
             throw ClientError(.busy, "the system refuses: \(error)", .notDone)
         }

@@ -3,6 +3,13 @@ import Testing
 
 @testable import MartletClient
 
+extension Balancing {
+    static let all: [Balancing] = [
+        .powerOfTwoChoices, .leastOutstanding, .lowestLatency, .roundRobin, .random, .weighted,
+        .dynamicWeights, .hash, .boundedHash, .zoneFirst("here"),
+    ]
+}
+
 @Suite struct BalancerTests {
     private typealias Load = Balancer.Load
 
@@ -18,13 +25,13 @@ import Testing
 
     private let idle = Load(outstanding: 0, latencyNs: 1000)
 
-    @Test(arguments: Balancing.allCases)
+    @Test(arguments: Balancing.all)
     func `those that are alike get equal shares`(strategy: Balancing) {
         let shares = shares(strategy, [idle, idle, idle])
         #expect(shares.allSatisfy { 1800...2200 ~= $0 })
     }
 
-    @Test(arguments: Balancing.allCases)
+    @Test(arguments: Balancing.all)
     func `where there is one it is taken`(strategy: Balancing) {
         #expect(shares(strategy, [idle], of: 10) == [10])
     }
@@ -42,6 +49,34 @@ import Testing
     @Test func `the fewest calls under way go before all else`() {
         let busy = Load(outstanding: 2, latencyNs: 1)
         #expect(shares(.leastOutstanding, [busy, idle, busy]) == [0, 6000, 0])
+    }
+
+    @Test func `the soonest goes before all else`() {
+        let busy = Load(outstanding: 900, latencyNs: 999)
+        #expect(shares(.lowestLatency, [idle, busy]) == [0, 6000])
+    }
+
+    @Test func `weights say the shares, and where they are dynamic so do latencies`() {
+        let heavy = Load(outstanding: 0, latencyNs: 4_000_000, weight: 2)
+        let light = Load(outstanding: 0, latencyNs: 1_000_000, weight: 1)
+        #expect(3800...4200 ~= shares(.weighted, [heavy, light])[0])
+        #expect(1800...2200 ~= shares(.dynamicWeights, [heavy, light])[0])
+    }
+
+    @Test(arguments: [(Balancing.hash, [0, 120, 0]), (.boundedHash, [20, 50, 50])])
+    func `a hot key stays with its first replica, or up to a bound`(
+        strategy: Balancing, expected: [Int]
+    ) {
+        var loads = [2, 0, 1].map { Load(outstanding: 0, latencyNs: 1, preference: $0) }
+        var balancer = Balancer(strategy, seed: 1)
+        for _ in 0..<120 { loads[balancer.choose(loads)].outstanding += 1 }
+        #expect(loads.map(\.outstanding) == expected)
+    }
+
+    @Test func `the own zone goes before what is faster`() {
+        let near = Load(outstanding: 9, latencyNs: 9000, zone: "here")
+        #expect(shares(.zoneFirst("here"), [idle, near, idle]) == [0, 6000, 0])
+        #expect(shares(.zoneFirst("elsewhere"), [idle, near]) == [6000, 0])
     }
 
     @Test func `taking turns looks at nothing`() {

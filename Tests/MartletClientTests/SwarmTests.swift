@@ -11,8 +11,11 @@ import Testing
     @Test(arguments: 0..<200)
     func `every call is answered once and in time, and no write is made twice`(seed: UInt64) {
         var random = SeededRandom(seed: seed)
-        let balancing = Balancing.allCases[Int(seed) % Balancing.allCases.count]
-        var stage = Stage(Array(Self.nodes.prefix(2)), balancing: balancing, seed: seed)
+        let balancing = Balancing.all[Int(seed) % Balancing.all.count]
+        var stage = Stage(Array(Self.nodes.prefix(2)), balancing: balancing, seed: seed) {
+            $0.hedgesReads = seed % 3 != 0
+            $0.pool.checkNs = seed < 100 ? 1000 * Stage.ms : nil
+        }
         var calls: [CallID] = []
         for _ in 0..<400 { step(&stage, &calls, &random) }
         stage.apply(.closed)

@@ -19,6 +19,13 @@ struct Command: Sendable {
         self.isRead = isRead
     }
 
+    /// Its first word, in capitals.
+    var name: String {
+        let lines = bytes.prefix(64).split(separator: UInt8(ascii: "\n"))
+        return lines.count > 2
+            ? String(decoding: lines[2].dropLast(), as: UTF8.self).uppercased() : ""
+    }
+
     static func encode(_ words: [[UInt8]]) -> [UInt8] {
         var bytes: [UInt8] = []
         // A mark, at most twenty digits and two line ends for each word, which few words need.

@@ -24,7 +24,10 @@ struct Link: Sendable {
     /// Whom a reply is for.
     enum Recipient: Sendable, Equatable {
         case greeting
+        case zone
         case slotTable
+        /// Whether the node is still there.
+        case check
         case call(CallID)
     }
 
@@ -52,6 +55,7 @@ struct Link: Sendable {
     let endpoint: Endpoint
     /// Its node's place in the slot table; nil when that does not have it.
     var node: Int?
+    var health = Health()
     private(set) var state: State
     private(set) var connection = ConnectionID(rawValue: 0)
     /// Attempts to be ready since the last time it was.
@@ -63,6 +67,7 @@ struct Link: Sendable {
     private var partSize = 0
     private var heardNs: UInt64 = 0
     private var latency = Latency()
+    private var zone: String?
 
     init(to endpoint: Endpoint, nowNs: UInt64) {
         self.endpoint = endpoint
@@ -82,8 +87,12 @@ struct Link: Sendable {
 
     func load(nowNs: UInt64) -> Balancer.Load {
         Balancer.Load(
-            outstanding: expectations.count, latencyNs: latency.estimateNs(nowNs: nowNs))
+            outstanding: expectations.count, latencyNs: latency.estimateNs(nowNs: nowNs), zone: zone
+        )
     }
+
+    /// Since when it is ready and has had nothing to do; nil where that is not so.
+    var idleSinceNs: UInt64? { isReady && isIdle ? heardNs : nil }
 
     func isSilent(nowNs: UInt64) -> Bool {
         guard let next = expectations.first else { return false }
@@ -142,7 +151,12 @@ struct Link: Sendable {
                 }
                 unansweredSize -= next.size
                 latency.measure(nowNs - min(nowNs, next.sentNs), nowNs: nowNs)
-                if next.recipient == .greeting { try greeted(reply) }
+                if next.recipient == .greeting { try greeted(reply, nowNs: nowNs) }
+                if next.recipient == .zone, case .map(let pair) = reply,
+                    case .bulk(let name) = pair.last
+                {
+                    zone = String(decoding: name, as: UTF8.self)
+                }
                 replies.append((next.recipient, reply))
             }
         }
@@ -163,10 +177,11 @@ struct Link: Sendable {
         return calls
     }
 
-    private mutating func greeted(_ reply: RESP.Reply) throws(ClientError) {
+    private mutating func greeted(_ reply: RESP.Reply, nowNs: UInt64) throws(ClientError) {
         if case .error(let text) = reply { throw ClientError(node: text, isRead: true) }
         guard expectations.isEmpty else { return }
         state = .ready
+        if failures > 0 { health.noteReturn(nowNs: nowNs) }
         failures = 0
     }
 

@@ -14,6 +14,8 @@ struct Pool: Sendable {
         var greeting: [[UInt8]] = []
         /// How old the slot table may get.
         var refreshNs: UInt64 = 30_000_000_000
+        /// After so long without work a connection is asked whether it lives; nil for never.
+        var checkNs: UInt64?
         var balancing = Balancing.powerOfTwoChoices
         /// Of all that is drawn.
         var seed: UInt64 = 0
@@ -33,7 +35,6 @@ struct Pool: Sendable {
     /// Between two questions for the slot table, whatever happens: so a failure that many notice
     /// makes no storm.
     private static let refreshPauseNs: UInt64 = 1_000_000_000
-    private static let slotsQuestion = Command.encode(["CLUSTER", "SLOTS"].map { Array($0.utf8) })
     /// A node that is restarted is back within a second; one that stays away is asked every two.
     private static let redialling = Backoff(firstNs: 50_000_000, mostNs: 2_000_000_000)
 
@@ -69,7 +70,12 @@ struct Pool: Sendable {
     /// When `settle` has something to do.
     var wakeNs: UInt64 {
         let refreshing = hasReady ? refreshAtNs : .max
-        return links.reduce(refreshing) { min($0, $1.wakeNs ?? .max) }
+        return links.reduce(refreshing) { min($0, $1.wakeNs ?? checkAtNs($1)) }
+    }
+
+    private func checkAtNs(_ link: Link) -> UInt64 {
+        guard let checkNs = settings.checkNs, let sinceNs = link.idleSinceNs else { return .max }
+        return sinceNs + checkNs
     }
 
     // MARK: Calls
@@ -77,7 +83,7 @@ struct Pool: Sendable {
     /// The place of the connection that takes `command`; nil when there is none that can.
     ///
     /// Those to replicas of its key go before others, and these before one on which it has just
-    /// failed or that is silent.
+    /// failed, that is silent or that fails everything. Last of all counts whether it is warm.
     mutating func choose(
         for command: Command, avoiding last: ConnectionID?, nowNs: UInt64
     ) -> Int? {
@@ -86,9 +92,12 @@ struct Pool: Sendable {
         for index in links.indices where links[index].hasRoom {
             let isDoubtful =
                 links[index].connection == last || links[index].isSilent(nowNs: nowNs)
-            var rank = isDoubtful ? 0 : 4
-            if let node = links[index].node { rank += replicas.contains(node) ? 2 : 1 }
-            if let wanted = command.node, wanted == links[index].endpoint { rank += 1 }
+                || links[index].health.isEjected(nowNs: nowNs)
+            let preference = links[index].node.flatMap { replicas.firstIndex(of: $0) }
+            var rank = isDoubtful ? 0 : 8
+            if links[index].node != nil { rank += preference == nil ? 2 : 4 }
+            if let wanted = command.node, wanted == links[index].endpoint { rank += 2 }
+            if links[index].health.isWarm(nowNs: nowNs, &random) { rank += 1 }
             guard rank >= best else { continue }
             if rank > best {
                 candidates.removeAll(keepingCapacity: true)
@@ -96,7 +105,12 @@ struct Pool: Sendable {
                 best = rank
             }
             candidates.append(index)
-            loads.append(links[index].load(nowNs: nowNs))
+            var load = links[index].load(nowNs: nowNs)
+            load.preference = preference
+            if let node = links[index].node, let weights = table?.weights {
+                load.weight = weights[node]
+            }
+            loads.append(load)
         }
         return best < 0 ? nil : candidates[balancer.choose(loads)]
     }
@@ -123,6 +137,7 @@ struct Pool: Sendable {
         chooseNodes(&scope)
         var losses: [Loss] = []
         for index in links.indices {
+            if checkAtNs(links[index]) <= scope.nowNs { ask(["PING"], .check, over: index, &scope) }
             guard let wakeNs = links[index].wakeNs, wakeNs <= scope.nowNs else { continue }
             if case .resting = links[index].state {
                 connections += 1
@@ -155,6 +170,7 @@ struct Pool: Sendable {
         guard let index = place(of: connection) else { return nil }
         var replies: [(Link.Recipient, RESP.Reply)] = []
         var failure: ClientError?
+        let wasReady = links[index].isReady
         do {
             try links[index].receive(bytes, nowNs: scope.nowNs, into: &replies)
         } catch {
@@ -162,10 +178,18 @@ struct Pool: Sendable {
         }
         let endpoint = links[index].endpoint
         let loss = failure.map { lose(index, $0, &scope) }
+        if !wasReady, links[index].isReady {
+            scope.effects.append(.tell(.connected(node: endpoint.description)))
+            if case .zoneFirst = settings.balancing {
+                ask(["CONFIG", "GET", "zone"], .zone, over: index, &scope)
+            }
+        }
         for (recipient, reply) in replies {
             switch recipient {
-            case .greeting: break
-            case .call(let id): calls.append((id, reply))
+            case .greeting, .zone, .check: break
+            case .call(let id):
+                calls.append((id, reply))
+                judge(index, by: reply, &scope)
             case .slotTable:
                 guard let told = SlotTable(reply, from: endpoint) else { continue }
                 refreshAtNs =
@@ -198,6 +222,14 @@ struct Pool: Sendable {
         }
     }
 
+    private mutating func judge(_ index: Int, by reply: RESP.Reply, _ scope: inout Scope) {
+        var error: ClientError?
+        if case .error(let text) = reply { error = ClientError(node: text, isRead: true) }
+        guard links[index].health.noteAnswer(error: error?.code, nowNs: scope.nowNs), let error
+        else { return }
+        scope.effects.append(.tell(.ejected(node: links[index].endpoint.description, error)))
+    }
+
     private func hangUp(_ link: Link, _ scope: inout Scope) {
         if case .resting = link.state { return }
         scope.effects.append(.hangUp(link.connection))
@@ -208,6 +240,10 @@ struct Pool: Sendable {
     ) -> Loss {
         let link = links[index]
         hangUp(link, &scope)
+        // Once, and not for each attempt that follows.
+        if link.failures == 0 {
+            scope.effects.append(.tell(.disconnected(node: link.endpoint.description, error)))
+        }
         let pauseNs = Self.redialling.pauseNs(after: link.failures + 1, using: &random)
         let calls = links[index].lose(restingUntilNs: scope.nowNs + pauseNs)
         // Who is there may have changed with it.
@@ -247,6 +283,7 @@ struct Pool: Sendable {
         guard told != table else { return }
         table = told
         scope.effects.append(.publish(told))
+        scope.effects.append(.tell(.ringChanged(nodes: told.nodes.map(\.description))))
         for index in links.indices {
             links[index].node = told.nodes.firstIndex(of: links[index].endpoint)
         }
@@ -262,8 +299,15 @@ struct Pool: Sendable {
         }
         guard let index = able.randomElement(using: &random) else { return }
         askedNs = scope.nowNs
-        let question = Self.slotsQuestion
-        links[index].expect(.slotTable, size: question.count, nowNs: scope.nowNs)
+        ask(["CLUSTER", "SLOTS"], .slotTable, over: index, &scope)
+    }
+
+    /// Sends a command of the client's own.
+    private mutating func ask(
+        _ words: [String], _ recipient: Link.Recipient, over index: Int, _ scope: inout Scope
+    ) {
+        let question = Command.encode(words.map { Array($0.utf8) })
+        links[index].expect(recipient, size: question.count, nowNs: scope.nowNs)
         scope.effects.append(.send(links[index].connection, question))
     }
 }

@@ -7,6 +7,9 @@ struct RetryBudget: Sendable {
 
     mutating func earn() { fifths = min(fifths + 1, Self.most) }
 
+    /// Whether there is enough left for what only saves time.
+    var isAmple: Bool { fifths > Self.most / 2 }
+
     /// Returns whether one may be made, which then is paid for.
     mutating func spend() -> Bool {
         guard fifths >= 5 else { return false }

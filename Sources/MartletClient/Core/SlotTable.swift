@@ -9,6 +9,9 @@ struct SlotTable: Sendable, Equatable {
 
     /// Every node that has slots, in the order in which they were told.
     private(set) var nodes: [Endpoint] = []
+    /// For each of them, the part of its slots of which it is the first replica; above 0. First
+    /// places are dealt out by weight, so who chooses among replicas by this follows the weights.
+    private(set) var weights: [Double] = []
     /// The different lists of replicas, as places in `nodes`.
     private var lists: [[Int]] = [[]]
     /// For each slot the place of its list.
@@ -42,6 +45,12 @@ struct SlotTable: Sendable, Equatable {
             assign(list, to: Int(low)...Int(high))
         }
         guard !nodes.isEmpty else { return nil }
+        var slots = Array(repeating: (led: 1.0, held: 1.0), count: nodes.count)
+        for list in listOfSlot.lazy.map({ [lists] in lists[Int($0)] }) where !list.isEmpty {
+            slots[list[0]].led += 1
+            for node in list { slots[node].held += 1 }
+        }
+        weights = slots.map { $0.led / $0.held }
     }
 
     private mutating func assign(_ list: [Int], to slots: ClosedRange<Int>) {

@@ -14,6 +14,8 @@ struct Switchboard: Sendable {
         var readPatienceNs: UInt64 = 1_000_000_000
         /// Calls that may be under way or wait at once; more are refused.
         var callsMax = 65_536
+        /// Whether a read of a key does so sooner, where that node usually takes much less.
+        var hedgesReads = false
     }
 
     enum Event: Sendable {
@@ -38,6 +40,7 @@ struct Switchboard: Sendable {
         case answer(CallID, Result<RESP.Reply, ClientError>)
         /// Whoever divides work among nodes goes by this from now on.
         case publish(SlotTable)
+        case tell(ClientEvent)
         /// The last one.
         case stop
     }
@@ -63,6 +66,10 @@ struct Switchboard: Sendable {
 
     /// The first of them and what is made of its failures.
     private static let attemptsMax = 5
+    /// A read is hedged after so many times what its node has taken lately, and no sooner than a
+    /// busy machine may keep any process waiting (Dean and Barroso, "The Tail at Scale", 2013).
+    private static let hedgeFactor: UInt64 = 4
+    private static let hedgeNsMin: UInt64 = 10_000_000
     /// What an overloaded node asks for: some 100 ms, longer after each refusal, and a random part.
     private static let repeating = Backoff(firstNs: 150_000_000, mostNs: 1_000_000_000)
 
@@ -195,6 +202,10 @@ struct Switchboard: Sendable {
         calls[id] = call
         let patienceNs = scope.nowNs + settings.readPatienceNs
         if call.command.isRead, patienceNs < call.deadlineNs { alarms.set(id, atNs: patienceNs) }
+        guard settings.hedgesReads, call.command.isRead, call.command.slot != nil else { return }
+        let usualNs = pool.links[place].load(nowNs: scope.nowNs).latencyNs
+        let hedgeNs = scope.nowNs + max(Self.hedgeFactor * usualNs, Self.hedgeNsMin)
+        if hedgeNs < min(patienceNs, call.deadlineNs) { alarms.set(id, atNs: hedgeNs) }
     }
 
     // MARK: Replies and losses
@@ -239,6 +250,7 @@ struct Switchboard: Sendable {
             scope.nowNs + pauseNs < call.deadlineNs, budget.spend()
         else { return answer(id, .failure(error)) }
         calls[id]?.trouble = error
+        scope.effects.append(.tell(.repeated(after: error)))
         if pauseNs == 0 {
             wait(id)
         } else {
@@ -267,11 +279,11 @@ struct Switchboard: Sendable {
             case .resting(let untilNs): if untilNs <= scope.nowNs { wait(id) }
             case .sent(let connection, let sentNs):
                 // Only once: the command itself may take that long, wherever it is carried out.
-                let isOverdue =
-                    call.command.isRead && scope.nowNs >= sentNs + settings.readPatienceNs
-                guard isOverdue, call.attempts == 1, pool.hasReady(besides: connection),
-                    budget.spend()
+                let isOverdue = scope.nowNs >= sentNs + settings.readPatienceNs
+                guard call.command.isRead, call.attempts == 1, isOverdue || budget.isAmple,
+                    pool.hasReady(besides: connection), budget.spend()
                 else { continue }
+                scope.effects.append(.tell(.hedged))
                 wait(id)
             }
         }

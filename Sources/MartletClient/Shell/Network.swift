@@ -13,12 +13,12 @@ final class Network: Carrier {
         let slots = Mutex<SlotTable?>(nil)
     }
 
-    init(_ settings: Switchboard.Settings) throws(Problem) {
+    init(_ settings: Switchboard.Settings, _ observer: (any ClientObserver)?) throws(Problem) {
         let inbox = try Inbox()
         let board = Board()
         self.inbox = inbox
         self.board = board
-        try startThread { NetworkLoop(settings, inbox, board).run() }
+        try startThread { NetworkLoop(settings, inbox, board, observer).run() }
     }
 
     deinit { inbox.post(.close(nil)) }

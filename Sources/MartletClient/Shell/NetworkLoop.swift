@@ -6,6 +6,7 @@ internal import Synchronization
 final class NetworkLoop {
     private let inbox: Inbox
     private let board: Network.Board
+    private let observer: (any ClientObserver)?
     private var switchboard: Switchboard
     private var sockets: [Socket] = []
     private var answers: [CallID: Inbox.Answer] = [:]
@@ -13,9 +14,13 @@ final class NetworkLoop {
     private var chunk = [UInt8](repeating: 0, count: Socket.chunkSize)
     private var isOver = false
 
-    init(_ settings: Switchboard.Settings, _ inbox: Inbox, _ board: Network.Board) {
+    init(
+        _ settings: Switchboard.Settings, _ inbox: Inbox, _ board: Network.Board,
+        _ observer: (any ClientObserver)?
+    ) {
         self.inbox = inbox
         self.board = board
+        self.observer = observer
         switchboard = Switchboard(settings)
     }
 
@@ -93,6 +98,7 @@ final class NetworkLoop {
         case .answer(let id, let result):
             answers.removeValue(forKey: id)?.resume(returning: result)
         case .publish(let table): board.slots.withLock { $0 = table }
+        case .tell(let event): observer?.eventHappened(event)
         case .stop: isOver = true
         }
     }

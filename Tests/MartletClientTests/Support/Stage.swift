@@ -15,6 +15,7 @@ struct Stage {
     /// Commands that were sent and not answered yet, in their order.
     private(set) var sent: [(connection: ConnectionID, words: [String])] = []
     private(set) var answers: [CallID: Result<RESP.Reply, ClientError>] = [:]
+    private(set) var events: [ClientEvent] = []
     private(set) var hasStopped = false
     /// How often the switchboard wanted to be woken.
     private(set) var wakes = 0
@@ -27,20 +28,25 @@ struct Stage {
 
     init(
         _ seeds: [Int], balancing: Balancing = .roundRobin, seed: UInt64 = 1, callsMax: Int = 1000,
-        connectionsPerNode: Int = 1
+        connectionsPerNode: Int = 1, _ change: (inout Switchboard.Settings) -> Void = { _ in }
     ) {
         var pool = Pool.Settings(seeds: seeds.map(Cluster.node))
         pool.connectionsPerNode = connectionsPerNode
         pool.greeting = [Command.encode([Array("HELLO".utf8), Array("3".utf8)])]
         pool.balancing = balancing
         pool.seed = seed
-        switchboard = Switchboard(Switchboard.Settings(pool: pool, callsMax: callsMax))
+        var settings = Switchboard.Settings(pool: pool, callsMax: callsMax)
+        change(&settings)
+        switchboard = Switchboard(settings)
         apply(.woken)
     }
 
     /// One that is connected to these nodes, which share all slots.
-    static func ready(_ nodes: [Int], balancing: Balancing = .roundRobin) -> Stage {
-        var stage = Stage(nodes, balancing: balancing)
+    static func ready(
+        _ nodes: [Int], balancing: Balancing = .roundRobin,
+        _ change: (inout Switchboard.Settings) -> Void = { _ in }
+    ) -> Stage {
+        var stage = Stage(nodes, balancing: balancing, change)
         for node in nodes { stage.greet(node) }
         stage.tellSlots(Cluster.shared(by: nodes))
         return stage
@@ -70,6 +76,7 @@ struct Stage {
         case .answer(let id, let result):
             if answers.updateValue(result, forKey: id) != nil { faults.append("answered twice") }
         case .publish: break
+        case .tell(let event): events.append(event)
         case .stop: hasStopped = true
         }
     }
