@@ -106,7 +106,10 @@ extension ClusterScenarios.DamageScenarios {
                 // Among the keys of the damaged table, so that it takes part.
                 ["SET", "other:\((written + index) % Self.keys.count)", "\(filler)\(written)"]
             }
-            for reply in try connection.pipeline(commands) { #expect(reply == .ok) }
+            // For one key in a hundred the table's filter sends a read into a damaged block.
+            for reply in try connection.pipeline(commands) where reply != .ok {
+                #expect(reply.text?.contains("copy cannot be read") == true)
+            }
             written += 500
             return try node.metric("martlet_storage_damaged_compactions_total") > 0
         }
