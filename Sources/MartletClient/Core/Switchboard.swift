@@ -202,7 +202,9 @@ struct Switchboard: Sendable {
         calls[id] = call
         let patienceNs = scope.nowNs + settings.readPatienceNs
         if call.command.isRead, patienceNs < call.deadlineNs { alarms.set(id, atNs: patienceNs) }
-        guard settings.hedgesReads, call.command.isRead, call.command.slot != nil else { return }
+        // Not of many keys that one node was chosen for: another would have to hand them on.
+        let isOfOneKey = call.command.slot != nil && call.command.node == nil
+        guard settings.hedgesReads, call.command.isRead, isOfOneKey else { return }
         let usualNs = pool.links[place].load(nowNs: scope.nowNs).latencyNs
         let hedgeNs = scope.nowNs + max(Self.hedgeFactor * usualNs, Self.hedgeNsMin)
         if hedgeNs < min(patienceNs, call.deadlineNs) { alarms.set(id, atNs: hedgeNs) }
