@@ -27,8 +27,6 @@ IDLE_SECONDS = 3
 # repair them.
 CLIENTS = ["--keys", 20_000, "--key-prefix", "client:", "--connections", 16]
 LOAD_PART = 0.3
-# After any start clients wait for the disk, whatever was missed: that is shown apart.
-COLD_SECONDS = 3
 USUAL_PERIOD, SHORT_PERIOD = 300, 10
 EXCHANGES = "martlet_anti_entropy_exchanges_total"
 QUESTIONS = "martlet_anti_entropy_questions_total"
@@ -86,7 +84,7 @@ def unequal(martlet):
     return count
 
 
-def wait_until_equal(martlet, pause=0.2):
+def wait_until_equal(martlet):
     """Seconds until all replicas were found to be the same; none when they never were."""
     start, said = time.monotonic(), 0
     while time.monotonic() - start < EQUAL_SECONDS_MAX:
@@ -101,7 +99,7 @@ def wait_until_equal(martlet, pause=0.2):
         if left is not None and now - said >= 2:
             said = now
             say(f"{now:5.1f} s: {left} partitions are not known to be the same")
-        time.sleep(pause)
+        time.sleep(0.2)
     return None
 
 
@@ -205,13 +203,8 @@ def with_clients(programs, runner, martlet, missed, report):
     theft.phase_ends()
     miss(programs, martlet, missed, seed=3)
     theft.phase_begins()
-    cold = healthy(programs, martlet.addresses, "a", COLD_SECONDS, *options)
-    theft.phase_ends()
     drive = Drive(programs, martlet.addresses, "a", EQUAL_SECONDS_MAX, *options)
-    # To ask is work for the nodes, too, which the other phases do not have.
-    equal = wait_until_equal(martlet, pause=3)
-    if equal is not None:
-        equal += COLD_SECONDS
+    equal = wait_until_equal(martlet)
     figures = drive.stop()
     theft.phase_ends()
     during = {"ops": figures["operations_per_second"], "failed": figures["failed"],
@@ -228,14 +221,13 @@ def with_clients(programs, runner, martlet, missed, report):
     report.table(["", "ops/s", "p50", "p99", "max", "errors", "steal"], [
         [name, *cells(each), f"{part:.1f} %"]
         for name, each, part in zip(
-            ("before", f"the node's first {COLD_SECONDS} s, with nothing in memory",
-             "from then on, while replicas become equal", "after"),
-            (before, cold, during, after), theft.parts)])
+            ("before", "while replicas become equal", "after"), (before, during, after),
+            theft.parts)])
     report.goal(
-        f"Clients' p99 meanwhile, but for the first {COLD_SECONDS} s, to the mean of before and after",
-        f"{number(ratio)} × ({number(during['p99'])} ms{steal_text(theft.parts[2])})",
+        "Clients' p99 meanwhile, to the mean of before and after",
+        f"{number(ratio)} × ({number(during['p99'])} ms{steal_text(theft.parts[1])})",
         f"< {P99_RATIO_MAX} ×", equal is not None and ratio < P99_RATIO_MAX)
-    return {"seconds": equal, "before": before, "cold": cold, "during": during, "after": after}
+    return {"seconds": equal, "before": before, "during": during, "after": after}
 
 
 def emptied(programs, martlet, keys, report):
