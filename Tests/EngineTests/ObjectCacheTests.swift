@@ -56,7 +56,7 @@ import Testing
     /// Else memory would go on hiding what the disk has lost.
     @Test func `what is in doubt goes in one round, but for what was stored since`() {
         var cache = ObjectCache(bytesMax: .max)
-        let partitioning = Partitioning(count: 8)
+        let partitioning = Partitioning(count: 64)
         for number in 0..<200 {
             let slot = cache.insert(key(number), object(number), writtenBatch: 0)
             cache.look(slot) { $0.batch = number % 2 == 0 ? 3 : 5 }
