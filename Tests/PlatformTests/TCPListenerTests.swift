@@ -42,10 +42,14 @@ import Testing
             listener.close()
         }
         socket = nil
-        // The loop lets go of the listener in the pass after its close.
-        test.loop.perform {}
-        test.loop.perform {}
-        _ = try ListeningSocket(address)
+        // The loop lets go of the listener in the pass after its close; and a process that another
+        // test starts has a copy of every descriptor for a moment.
+        let deadline = ContinuousClock.now + .seconds(90)
+        while (try? ListeningSocket(address)) == nil {
+            try #require(.now < deadline, "the port is still taken")
+            test.loop.perform {}
+            usleep(1000)
+        }
     }
 }
 
