@@ -32,6 +32,9 @@ private enum Installed {
     static let flaskCaching = runs(python, ["-c", "import flask_caching, redis"])
     static let exporter = Run.find("prometheus-redis-exporter") != nil
 
+    static let clusterClients =
+        redisPyCluster && nodeRedis && phpRedis && predis && rubyRedis && hiredis && redisPerl
+
     private static func runs(_ program: String, _ arguments: [String]) -> Bool {
         (try? Run(program, arguments))?.isSuccess ?? false
     }
@@ -176,12 +179,8 @@ extension ClusterScenarios.ClientScenarios {
 
     /// Runs a library's script on all nodes of a cluster. Its client for clusters must find again
     /// what it has written while a node is away, and when that is back.
-    ///
-    /// - Parameter waitsForAll: whether the library waits for masters that are away, as it does
-    ///   with Redis.
     private func expect(
-        _ client: Client, toWorkIn program: String, _ arguments: [String],
-        waitsForAll: Bool = false
+        _ client: Client, toWorkIn program: String, _ arguments: [String]
     ) throws {
         let isCluster = client == .cluster
         let cluster = try Cluster(nodes: 3, ["cluster-mode": isCluster ? "yes" : "no"])
@@ -193,7 +192,7 @@ extension ClusterScenarios.ClientScenarios {
         // It is the first that clients ask for the others.
         cluster[0].kill()
         try waitUntilClientsAreTold(away: 1, in: cluster)
-        if !waitsForAll { try expectSuccess(program, arguments + ["check"] + ports) }
+        try expectSuccess(program, arguments + ["check"] + ports)
         try cluster[0].start()
         try waitUntilClientsAreTold(away: 0, in: cluster)
         try expectSuccess(program, arguments + ["check"] + ports)
@@ -213,7 +212,7 @@ extension ClusterScenarios.ClientScenarios {
         arguments: Client.allCases)
     func `node-redis works`(_ client: Client) throws {
         let arguments = Installed.node + ["\(Self.scripts)/node-redis.js"]
-        try expect(client, toWorkIn: "env", arguments, waitsForAll: true)
+        try expect(client, toWorkIn: "env", arguments)
     }
 
     @Test(
@@ -235,6 +234,50 @@ extension ClusterScenarios.ClientScenarios {
         arguments: Client.allCases)
     func `redis-rb works`(_ client: Client) throws {
         try expect(client, toWorkIn: "ruby", ["\(Self.scripts)/redis.rb"])
+    }
+
+    // MARK: While members change
+
+    /// Each program writes and reads its keys round after round, and prints `round` for each that
+    /// had no error. It ends where a value is wrong.
+    @Test(.enabled(if: Installed.clusterClients, "not all clients are installed"))
+    func `libraries go on while of five nodes one is killed, one added and one removed`() throws {
+        let cluster = try Cluster.voting(5, ["cluster-mode": "yes", "shards": "1"])
+        let (folder, steady) = (cluster[1].folder, "\(Self.scripts)/steady")
+        try expectSuccess("cc", ["-o", folder.path("steady"), "\(steady).c", "-lhiredis"])
+        let programs = [
+            "redis-py": [Installed.python, "-B", "\(steady).py"],
+            "node-redis": ["env"] + Installed.node + ["\(steady).js"],
+            "phpredis": ["php", "\(steady).php", "phpredis"],
+            "predis": ["php", "\(steady).php", "predis"],
+            "redis-rb": ["ruby", "\(steady).rb"], "perl": ["perl", "\(steady).pl"],
+            "hiredis": [folder.path("steady")],
+        ]
+        let processes = try programs.map { name, words in
+            let process = try ChildProcess(
+                words[0], words[1...] + cluster.ports.map { "\($0)" }, output: folder.path(name),
+                errors: folder.path("\(name).err"))
+            Scenario.keepLog(of: name, folder, "\(name).err")
+            return (name: name, process: process)
+        }
+        func goOn(_ when: String) throws {
+            let rounds = { folder.text($0).split(separator: "\n").count { $0 == "round" } }
+            for ((name, process), before) in zip(processes, processes.map { rounds($0.name) }) {
+                try wait(for: "\(name) to go on \(when)", within: .seconds(60)) {
+                    if let ending = process.poll() { throw Failure("\(name) \(when): \(ending)") }
+                    return rounds(name) >= before + 3
+                }
+            }
+        }
+        try goOn("with all nodes")
+        cluster[0].kill()
+        try goOn("without the first")
+        try cluster[0].start()
+        try cluster.waitUntilReady()
+        try cluster.add()
+        try goOn("while one joins")
+        try cluster.leave(2)
+        try goOn("when one has left")
     }
 
     // MARK: What is built on libraries

@@ -110,10 +110,10 @@ import Testing
         #expect(view(topology, own: 2, host: "192.168.7.8").nodes[1].host == "10.0.0.2")
     }
 
-    @Test func `a node that is down replicates nobody`() throws {
+    @Test func `a node that is down has no slots, and is no master`() throws {
         let view = view(try topology(3), down: [2])
         #expect(!view.ranges.contains { $0.replicas.contains(1) })
-        #expect(view.master(of: 1) == nil)
+        #expect(view.master(of: 1) == view.ranges[0].replicas[0])
     }
 
     @Test func `where everything is held once nobody is a replica`() throws {

@@ -8,7 +8,7 @@ internal import Platform
 ///
 /// Every replica of a partition takes every command, so which one is called the master is a matter
 /// of routing only: the first place that this node can reach. So clients that ask again after an
-/// error are sent to nodes that are up; one that is down is a replica of nothing meanwhile.
+/// error are sent to nodes that are up; one that is down is listed for no slots meanwhile.
 struct ClusterView {
     struct ShownMember {
         let number: NodeNumber
@@ -99,8 +99,11 @@ struct ClusterView {
 
     /// The node that a node without slots of its own is called the replica of: the master of the
     /// first slots that it holds, too. Nil for masters, and for nodes that hold nothing.
+    ///
+    /// One that is down is called a replica in any case: node-redis waits for every master.
     func master(of node: Int) -> Int? {
         guard !ranges.contains(where: { $0.replicas.first == node }) else { return nil }
-        return ranges.first { $0.replicas.contains(node) }?.replicas.first
+        return ranges.first { $0.replicas.contains(node) || !nodes[node].isReachable }?.replicas
+            .first
     }
 }

@@ -70,7 +70,8 @@ async function checkCount(cluster) {
 }
 
 async function checkCluster(ports, isFilling) {
-    const cluster = createCluster({ rootNodes: ports.map(port => ({ socket: { port } })) });
+    // It waits for its first root for ever, and the first node may be down.
+    const cluster = createCluster({ rootNodes: [{ socket: { port: ports.at(-1) } }] });
     cluster.on('error', () => {});
     await cluster.connect();
     if (isFilling) {

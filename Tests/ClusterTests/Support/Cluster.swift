@@ -58,6 +58,14 @@ final class Cluster {
         return server
     }
 
+    /// Has a node, not the first, hand over what it holds, and waits for its end. Once.
+    func leave(_ index: Int) throws {
+        let run = try nodes[0].martletctl("leave", "\(index + 1)")
+        guard run.isSuccess else { throw Failure("leave: \(run.errors)") }
+        _ = try nodes[index].process?.wait(within: .seconds(180))
+        nodes.remove(at: index)
+    }
+
     /// Keys of many slots: whoever answers for all of them knows all members.
     private static let probes = (0..<24).map { "probe:\($0)" }
 
