@@ -100,7 +100,7 @@ let package = Package(
         library(
             "Commands",
             [
-                "Essentials", "Objects", "Placement", "RESP",
+                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
             ]),
         library("Membership", ["Essentials", "Placement"]),
         library("Replication"),
@@ -147,7 +147,7 @@ let package = Package(
         program(
             "martlet-bench",
             [
-                "Essentials", "HashSlots", "Platform", "RESP",
+                "Essentials", "HashSlots", "MartletClient", "Platform", "RESP",
             ]),
         program("martlet-sim", ["Essentials", "Placement", "Platform", "Simulator"]),
 

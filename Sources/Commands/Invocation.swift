@@ -35,7 +35,7 @@ public enum Invocation: Sendable {
         return interpret(ArgumentList(arguments), CommandTable.peerNames, command: &command)
     }
 
-    private static func interpret(
+    static func interpret(
         _ arguments: some RequestArguments, _ names: CommandIndex, command: inout CommandID?
     ) -> Invocation {
         guard let slot = names.find(arguments.keyword(0)) else {
@@ -70,6 +70,7 @@ public enum Invocation: Sendable {
                 if let plan = try MultiKeyPlan(id, arguments) { return .plan(plan) }
             }
             if keys != .none, let request = try KeyRequest(id, arguments) { return .key(request) }
+            if id == .dynamoCall { return try call(arguments) }
         } catch {
             return .failure(.error(error.text))
         }

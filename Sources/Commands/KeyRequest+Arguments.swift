@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Objects
+internal import Placement
 
 // From an operation back to the words of a command that means just it: how requests travel to other
 // nodes, and how logs show them.
@@ -14,7 +15,10 @@ extension KeyRequest {
         if let space = name.firstIndex(of: " ") {
             words = [String(name[..<space]), String(name[name.index(after: space)...])]
         }
-        if let consistency, operation.isDynamo {
+        if var consistency, operation.isDynamo {
+            // By `DCALL` it may have numbers that are not this command's.
+            let unfit: [Quorums.Name] = operation == .dynamoGet ? [.w, .pw, .dw] : [.r, .pr]
+            for name in unfit { consistency.quorums[name] = nil }
             rest += consistency.words.map { .text($0) }
         }
         return words.map { Array($0.utf8) } + [key] + rest.map(\.bytes)

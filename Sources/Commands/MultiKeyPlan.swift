@@ -9,7 +9,8 @@ public import RESP
 /// command was carried out.
 public struct MultiKeyPlan: Sendable {
     public enum Step: Sendable, Equatable {
-        /// To be carried out in any order; `advance` gets the replies in the order of the requests.
+        /// To be carried out side by side, those on one key in their order; `advance` gets the
+        /// replies in the order of the requests.
         case requests([KeyRequest])
         case finished(Reply)
         /// Nothing is missing, but it takes long: to be asked again, with no replies, once others
@@ -32,6 +33,10 @@ public struct MultiKeyPlan: Sendable {
         case taken
         /// `RENAME`, `RENAMENX` and `COPY`.
         case transfer(Transfer)
+        /// `DCALL`, and a command on one key within it.
+        indirect case once(IdempotentCall)
+        case readAfter(CausalRead)
+        case single(KeyRequest)
     }
 
     /// Whether later commands of the same client must wait for the end: where it writes after a
@@ -40,7 +45,8 @@ public struct MultiKeyPlan: Sendable {
     public var runsAlone: Bool {
         switch work {
         case .assignAllOrNone, .combine, .transfer, .compare: true
-        case .collect, .sum, .assign, .taken: false
+        // Who uses `DCALL` shares a connection among callers that do not wait for each other.
+        case .collect, .sum, .assign, .taken, .once, .readAfter, .single: false
         }
     }
 
@@ -53,10 +59,13 @@ public struct MultiKeyPlan: Sendable {
         switch work {
         case .assign, .sum(.delete): true
         case .assignAllOrNone: isFree
-        case .collect, .sum, .combine, .compare, .taken, .transfer: false
+        case .collect, .sum, .combine, .compare, .taken, .transfer, .once, .readAfter, .single:
+            false
         }
     }
 
+    /// What `DCALL` asks for all of its requests.
+    var consistency: ConsistencyOverride?
     private var work: Work
     private var stage = 0
     /// The keys, or keys and values, that the requests are made of; those before `next` are done.
@@ -78,6 +87,8 @@ public struct MultiKeyPlan: Sendable {
     /// Takes the replies to the requests of the step before (none at first), and says what is next.
     /// Must not be called again once it has finished.
     public mutating func advance(replies: [Reply]) -> Step {
+        // It has something to do after an error, too.
+        if case .once = work { return goOn(replies) }
         hasWritten = hasWritten || isWriting && replies.contains(where: \.tellsOfChange)
         if let text = Self.worstError(replies) {
             let isPart = hasWritten && Self.saysNothingBegan(text)
@@ -85,10 +96,11 @@ public struct MultiKeyPlan: Sendable {
         }
         let step = goOn(replies)
         stage += 1
-        if case .requests(let requests) = step {
-            isWriting = requests.contains { $0.operation.kind != .read }
-        }
-        return step
+        guard case .requests(var requests) = step else { return step }
+        isWriting = requests.contains { $0.operation.kind != .read }
+        guard let consistency else { return step }
+        for index in requests.indices { requests[index].consistency = consistency }
+        return .requests(requests)
     }
 
     /// One that leaves open what was done, if there is one.
@@ -96,7 +108,8 @@ public struct MultiKeyPlan: Sendable {
         let errors = replies.compactMap { reply -> String? in
             if case .error(let text) = reply { text } else { nil }
         }
-        return errors.first { !saysNothingBegan($0) } ?? errors.first
+        return errors.first { !saysNothingBegan($0) }
+            ?? errors.first { !ErrorLine($0).saysNothingWasDone } ?? errors.first
     }
 
     /// `NOQUORUM` leaves open what was done, and stays; other codes would say that nothing was.
@@ -145,6 +158,14 @@ public struct MultiKeyPlan: Sendable {
             let step = transfer.advance(stage, replies)
             work = .transfer(transfer)
             return step
+        case .once(var call):
+            work = .taken
+            defer { work = .once(call) }
+            return call.advance(replies)
+        case .readAfter(var read):
+            defer { work = .readAfter(read) }
+            return read.advance(replies)
+        case .single(let request): return stage == 0 ? .requests([request]) : .finished(replies[0])
         case .taken: return .finished(.error("ERR the command was asked for more than it does"))
         }
     }

@@ -57,6 +57,10 @@ extension ClientError.Code {
     public static let tryAgain = Self(rawValue: "TRYAGAIN")
     /// The node must not serve.
     public static let clusterDown = Self(rawValue: "CLUSTERDOWN")
+    /// Another attempt with the same idempotency token has not ended, or was cut short.
+    public static let underWay = Self(rawValue: "UNDERWAY")
+    /// The time of an idempotency token is over.
+    public static let tokenExpired = Self(rawValue: "EXPIRED")
     public static let passwordRequired = Self(rawValue: "NOAUTH")
     public static let wrongPassword = Self(rawValue: "WRONGPASS")
     /// The command, or one of its arguments, is wrong.

@@ -34,7 +34,7 @@ public enum ClientEvent: Sendable, Hashable {
     case ringChanged(nodes: [String])
     /// A command is sent again.
     case repeated(after: ClientError)
-    /// A read is late, and another node is asked, too.
+    /// A read, or a write with a token, is late, and another node is asked, too.
     case hedged
 
     /// The raw values are those of swift-log's `Logger.Level`.

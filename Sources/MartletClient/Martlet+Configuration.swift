@@ -7,7 +7,8 @@ extension Martlet {
         /// How long a call may take. Longer than the nodes' own `request-timeout-ms`, or their word
         /// on why a command failed comes too late.
         public var timeout = Duration.seconds(5)
-        /// How long a read waits for one node before another is asked, too.
+        /// How long a read, or a write with a token, waits for one node before another is
+        /// asked, too.
         public var readPatience = Duration.seconds(1)
         /// Whether a read of a key does so sooner: after four times what that node has taken
         /// lately, 10 ms at least. With all other repetitions that adds a fifth to the calls at
@@ -17,6 +18,11 @@ extension Martlet {
         public var keepAlive = Duration.seconds(5)
         /// Who hears of calls and connections, for metrics, logs and traces.
         public var observer: (any ClientObserver)?
+        /// Whether commands go to the nodes that hold their keys. If not, they go to `nodes` only,
+        /// which hand them on: for clients behind a load balancer or a tunnel.
+        public var followsRing = true
+        /// Makes what stands between each connection and its socket, such as TLS.
+        public var transport: TransportMaker?
         /// How the node is chosen among those that hold a key.
         public var balancing = Balancing.powerOfTwoChoices
         /// More than one is of use where large values would keep small ones waiting.
@@ -44,6 +50,8 @@ extension Martlet {
             var pool = Pool.Settings(seeds: seeds)
             pool.connectionsPerNode = connectionsPerNode
             pool.greeting = greeting
+            pool.followsRing = followsRing
+            pool.watchesRing = followsRing
             pool.balancing = balancing
             pool.checkNs = keepAlive.clampedNs
             pool.seed = .random(in: 0 ... .max)

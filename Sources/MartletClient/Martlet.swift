@@ -22,7 +22,11 @@ public struct Martlet: Sendable {
     let carrier: any Carrier
 
     /// How long a call may take, all its attempts together.
-    public let timeout: Duration
+    public private(set) var timeout: Duration
+    /// What nodes are told with each command on keys: see `with(consistency:)`.
+    private(set) var options: [[UInt8]] = []
+    /// Has the token for each write: see `once(_:)`.
+    private(set) var tokens: (@Sendable () -> IdempotencyToken)?
 
     /// Connects to the cluster that has these nodes, each written as `host`, `host:port` or
     /// `[ipv6]:port`. One that is up is enough to find the others.
@@ -35,7 +39,7 @@ public struct Martlet: Sendable {
     public init(_ configuration: Configuration) throws {
         let settings = try configuration.settings()
         do {
-            let network = try Network(settings, configuration.observer)
+            let network = try Network(settings, configuration.observer, configuration.transport)
             carrier = configuration.observer?.observing(network) ?? network
         } catch {
             throw ClientError(.busy, "the system refuses: \(error)", .notDone)
@@ -52,7 +56,38 @@ public struct Martlet: Sendable {
     ///
     ///     try await client.with(timeout: .milliseconds(50)).get("greeting")
     public func with(timeout: Duration) -> Martlet {
-        Martlet(carrier: carrier, timeout: timeout)
+        var client = self
+        client.timeout = timeout
+        return client
+    }
+
+    /// The same client, with other quorums for the commands that name their keys.
+    ///
+    ///     try await client.with(consistency: Consistency(w: .all, dw: .all)).incr("paid")
+    public func with(consistency: Consistency) -> Martlet {
+        var client = patient(consistency)
+        client.options = consistency.allWords.map(\.storedBytes)
+        return client
+    }
+
+    /// The same client, whose writes carry an idempotency token: they are sent again, to another
+    /// node, when an answer is lost or late, and still take effect at most once.
+    ///
+    ///     try await client.once().incr("orders")
+    ///
+    /// That costs nodes several times what the write alone does: see <doc:Promises>.
+    ///
+    /// - Parameter token: for one write that the program repeats by itself, after its own restart,
+    ///   say. Without it each write gets a new one.
+    public func once(_ token: IdempotencyToken? = nil) -> Martlet {
+        var client = self
+        client.tokens = { token ?? IdempotencyToken() }
+        return client
+    }
+
+    /// Where a node is told how long to wait, it is left the time to say what came of that.
+    func patient(_ consistency: Consistency) -> Martlet {
+        consistency.timeout.map { with(timeout: $0 + .seconds(1)) } ?? self
     }
 
     /// Waits until all calls under way are answered, then closes all connections. Calls that come
@@ -64,17 +99,25 @@ public struct Martlet: Sendable {
     /// Sends a command that changes nothing.
     ///
     /// - Parameter key: whose replicas are asked first.
+    /// - Parameter more: options of `DCALL` for this command.
     func read(
-        _ words: [any StoredValue], on key: Key? = nil
+        _ words: [any StoredValue], on key: Key? = nil, options more: [[UInt8]] = []
     ) async throws(ClientError) -> RESP.Reply {
-        let command = Command(words.map(\.storedBytes), key: key?.bytes, isRead: true)
+        let command = Command(
+            words.map(\.storedBytes), options: key == nil ? [] : options + more, key: key?.bytes,
+            isRead: true)
         return try await carrier.carry(command, within: timeout)
     }
 
     func write(
         _ words: [any StoredValue], on key: Key? = nil
     ) async throws(ClientError) -> RESP.Reply {
-        let command = Command(words.map(\.storedBytes), key: key?.bytes)
+        guard key != nil || tokens == nil else {
+            throw ClientError(.misuse, "a write with a token has to name its key", .notDone)
+        }
+        let options = key == nil ? [] : options + (tokens?().words ?? [])
+        var command = Command(words.map(\.storedBytes), options: options, key: key?.bytes)
+        command.hasToken = tokens != nil
         return try await carrier.carry(command, within: timeout)
     }
 }

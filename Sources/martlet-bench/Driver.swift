@@ -1,4 +1,5 @@
 internal import Essentials
+internal import MartletClient
 internal import Platform
 
 /// One of the users that a driver simulates, with its connections. Confined to its loop.
@@ -68,20 +69,25 @@ final class Driver {
         self.status = status
         writer = options.commands
         useWorkload()
-        for index in stride(from: share.index, to: options.connections, by: share.count) {
-            clients.append(
-                options.wire == .etcd
-                    ? EtcdClient(self, index: index) : RedisClient(self, index: index))
-        }
-        do throws(PlatformError) {
+        do {
+            clients = try makeClients()
             arrival = try PreciseTimer(loop: loop) { [unowned self] in arrivalsDue() }
         } catch {
-            status.fail(error.description)
+            status.fail("\(error)")
         }
         housekeeping = Timer(loop: loop) { [unowned self] in keepHouse() }
         housekeeping?.set(
             afterMs: Self.housekeepingMs, repeatingEveryMs: Self.housekeepingMs)
         for client in clients { client.connect() }
+    }
+
+    private func makeClients() throws -> [any Client] {
+        let library = options.usesLibrary ? try options.makeLibraryClient() : nil
+        return stride(from: share.index, to: options.connections, by: share.count).map { index in
+            if let library { return LibraryClient(self, library) }
+            return options.wire == .etcd
+                ? EtcdClient(self, index: index) : RedisClient(self, index: index)
+        }
     }
 
     var isOpenLoop: Bool { schedule != nil }

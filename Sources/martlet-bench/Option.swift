@@ -1,3 +1,4 @@
+internal import MartletClient
 internal import Platform
 
 /// One option of the command line. Parser and help are made from this table.
@@ -51,6 +52,24 @@ struct Option: Sendable {
             "--route", "WHICH", "With --cluster: first, or any of the servers of a key (first)."
         ) { options, text throws(Failure) in
             options.route = try choice(text, "--route")
+        },
+        Option(
+            "--library", nil,
+            "Make calls by MartletClient: --connections is then the number of tasks that share it."
+        ) { options, _ in options.usesLibrary = true },
+        Option(
+            "--balancing", "NAME",
+            "With --library: \(Options.balancings.map(\.key).joined(separator: ", ")), or "
+                + "zone=ZONE (two-choices)."
+        ) { options, text throws(Failure) in
+            options.balancing =
+                text.hasPrefix("zone=")
+                ? .zoneFirst(String(text.dropFirst("zone=".count)))
+                : Options.balancings.first { $0.key == text }?.value
+            if options.balancing == nil { throw .usage("unknown '--balancing' '\(text)'") }
+        },
+        Option("--tokens", nil, "With --library: each write carries an idempotency token.") {
+            options, _ in options.usesTokens = true
         },
         Option("--resp", "VERSION", "2 or 3 (2).") { options, text throws(Failure) in
             options.respVersion = try number(text, in: 2...3, "--resp")

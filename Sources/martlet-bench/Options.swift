@@ -1,4 +1,5 @@
 internal import Essentials
+internal import MartletClient
 internal import Platform
 
 /// What a run does, as the command line says it.
@@ -19,6 +20,9 @@ struct Options: Sendable {
     var wire = Wire.redis
     var isCluster = false
     var route = Route.first
+    var usesLibrary = false
+    var balancing: Balancing?
+    var usesTokens = false
     var connections = 50
     var pipeline = 1
     var threads = 1
@@ -107,6 +111,21 @@ struct Options: Sendable {
             throw .usage("'--keys-per-command' must not be above '--keys' (\(keyCount))")
         }
         if wire == .etcd { try concludeForEtcd() }
+        try concludeForLibrary()
+    }
+
+    private func concludeForLibrary() throws(Failure) {
+        guard usesLibrary else {
+            guard balancing != nil || usesTokens else { return }
+            throw .usage("'--balancing' and '--tokens' go with '--library'")
+        }
+        guard wire == .redis, consistency.isEmpty, route == .first else {
+            throw .usage("'--library' takes no '--protocol', '--consistency' or '--route'")
+        }
+        guard workload.mix.allSatisfy({ LibraryClient.kinds.contains($0.kind) }) else {
+            throw .usage("'--library' does not make workload '\(workload.name)'")
+        }
+        if usesTokens, pipeline > 1 { throw .usage("'--tokens' takes no '--pipeline'") }
     }
 
     private func concludeForEtcd() throws(Failure) {

@@ -37,7 +37,7 @@ struct Run {
         for id in options.serverProcesses { _ = try ServerProcess.sample(id) }
         for loop in loops { loop.start() }
         defer { for loop in loops { loop.stop() } }
-        try connect(slots: options.isCluster ? try discoverSlots() : nil)
+        try connect(slots: options.isCluster && !options.usesLibrary ? try discoverSlots() : nil)
         let options = options
         if options.workload.name == Workload.load.name { return try load() }
         if options.loadsFirst {

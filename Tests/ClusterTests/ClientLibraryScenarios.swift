@@ -1,10 +1,12 @@
+import Histories
 import MartletClient
+import RESP
 import Synchronization
 import TestSupport
 import Testing
 
 extension ClusterScenarios {
-    /// MartletClient with three real nodes.
+    /// MartletClient with real nodes.
     @Suite struct ClientLibraryScenarios {}
 }
 
@@ -146,7 +148,106 @@ extension ClusterScenarios.ClientLibraryScenarios {
         for client in clients { await client.close() }
     }
 
+    // MARK: Pipelines, tokens and sessions
+
+    @Test func `a pipeline over five nodes keeps the order of each key`() async throws {
+        let client = try Cluster(nodes: 5).client()
+        try await client.set("text", to: "no number")
+        var pipeline = Pipeline()
+        for index in 0..<3000 { pipeline.incr("count:\(index % 30)") }
+        pipeline.incr("text")
+        let strict = client.with(consistency: Consistency(r: .all, w: .all))
+        for (round, client) in [client, strict].enumerated() {
+            let responses = try await client.execute(pipeline)
+            let counts = (0..<3000).map { Response.integer(Int64(100 * round + $0 / 30 + 1)) }
+            #expect(Array(responses.dropLast()) == counts)
+            guard case .error(let error) = responses.last else { throw Failure("no error") }
+            #expect(error.code == .invalid)
+        }
+        await client.close()
+    }
+
+    @Test func `a token counts once through every node, also after all were killed`() async throws {
+        let cluster = try Cluster.voting(5)
+        let text = IdempotencyToken().description
+        for isRestarted in [false, true] {
+            if isRestarted {
+                for node in cluster.nodes { node.kill() }
+                for node in cluster.nodes { try node.start() }
+                try cluster.waitUntilReady()
+            }
+            for port in cluster.ports {
+                let client = try cluster.client {
+                    ($0.nodes, $0.followsRing) = (["127.0.0.1:\(port)"], false)
+                }
+                #expect(try await client.once(IdempotencyToken(text)).incr("count", by: 7) == 7)
+                await client.close()
+            }
+        }
+        #expect(try cluster[0].call("GET", "count") == .bulk("7"))
+    }
+
+    @Test func `a session fails rather than go back, and another process goes on with it`()
+        async throws
+    {
+        let cluster = try Cluster.voting(3)
+        let modest = Consistency(r: .one, w: .one)
+        let client = try cluster.client()
+        try await client.with(consistency: Consistency(w: .all)).set("cart", to: "old")
+        try cluster[0].stop()
+        let writer = try Martlet("127.0.0.1:\(cluster[1].port)").with(timeout: .seconds(30))
+        var session = try writer.session(consistency: modest)
+        try await session.put("cart", "new")
+        for node in cluster.nodes[1...] { try node.stop() }
+        try cluster[0].start()
+        try wait(for: "the node that has missed it to answer alone") {
+            try cluster[0].call("DGET", "cart", "R", "1").siblings?.values == ["old"]
+        }
+        var other = try cluster.client().session(continuing: session.token, consistency: modest)
+        await #expect(throws: ClientError.self) { try await other.get("cart") }
+        for node in cluster.nodes[1...] { try node.start() }
+        try cluster.waitUntilReady()
+        #expect(try await other.get("cart") == ["new"])
+    }
+
+    @Test func `who watches the ring is told of a new member`() throws {
+        let cluster = try Cluster(nodes: 1)
+        let connection = try cluster[0].connect()
+        #expect(try connection.call("RINGWATCH").isError)
+        _ = try connection.call("HELLO", "3")
+        #expect(try connection.call("RINGWATCH") == .integer(1))
+        try cluster.add()
+        try wait(for: "the push") {
+            try connection.call("PING") == .push([.bulk("ring"), .integer(2)])
+        }
+    }
+
     // MARK: Failures
+
+    /// Half of the callers have default settings, the others tokens.
+    @Test func `through kill, pause, cut, join and leave calls succeed or say unknown`() throws {
+        let network = try ProxyNetwork(nodes: 6)
+        let settings = ["request-timeout-ms": "1000", "shards": "1"]
+        let cluster = try Cluster(nodes: 5, settings, on: network)
+        try cluster.waitForVoters(5)
+        var plan = Load.Plan(clients: 8, seed: 15, pauseUs: 10_000)
+        plan.libraries = [try cluster.client(), try cluster.client().once()]
+        let load = Load(on: cluster.nodes, plan)
+        let steps: [() throws -> Void] = [
+            {}, cluster[0].kill, cluster[0].start, cluster.waitUntilReady,
+            cluster[1].pause, cluster[1].resume, cluster.waitUntilReady,
+            { network.apply(.split([2], cluster.others([2]))) }, network.heal,
+            cluster.waitUntilReady, { try cluster.add() }, { try cluster.leave(3) },
+        ]
+        for step in steps {
+            try step()
+            try load.waitFor(more: 400)
+        }
+        let record = load.stop()
+        #expect(record.troubles.map(\.text).filter { !$0.hasPrefix("outcome unknown") } == [])
+        #expect(try cluster[0].martletctl("transfers", "--watch").isSuccess)
+        #expect(try cluster.defects(in: record, plan, .eventual, after: .reads) == [])
+    }
 
     /// What became of the calls of many tasks.
     private final class Tally: Sendable {

@@ -107,7 +107,7 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            !["dget", "dput", "ddel", "consistency"].contains($0.name)
+            !["dget", "dput", "ddel", "dcall", "consistency", "ringwatch"].contains($0.name)
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }

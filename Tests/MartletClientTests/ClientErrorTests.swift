@@ -1,4 +1,5 @@
 import Foundation
+import RESP
 import Testing
 
 @testable import MartletClient
@@ -63,7 +64,7 @@ import Testing
                 text += try String(contentsOf: file, encoding: .utf8)
             }
         }
-        for words in ClientError.refusals + [ClientError.partly, ClientError.late] {
+        for words in ErrorLine.refusals + [ErrorLine.partly, ErrorLine.late] {
             #expect(text.contains(words), "no node says '\(words)' any more")
         }
     }

@@ -19,10 +19,11 @@ import Testing
         for item in CommandCase.all { names.insert(try await item.spec().name) }
         for spec in CommandTable.all.flatMap({ $0.subcommands.isEmpty ? [$0] : $0.subcommands })
         where [.string, .bitmap, .generic, .martlet].contains(spec.group) {
+            // The client says the first two by itself.
             // The last two are about all that a connection does, which is many callers' here.
             let isLeftOut =
                 spec.deprecation != nil || spec.name.hasSuffix("|help")
-                || ["consistency", "wait"].contains(spec.name)
+                || ["dcall", "ringwatch", "consistency", "wait"].contains(spec.name)
             let name = Self.equivalents[spec.name] ?? spec.name
             #expect(isLeftOut || names.contains(name), "there is no \(spec.name)")
         }

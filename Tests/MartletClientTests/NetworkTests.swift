@@ -33,6 +33,37 @@ import Testing
         await client.close()
     }
 
+    /// Has a handshake, and another alphabet: the node says `~` for `+`.
+    private struct Dialect: Transport {
+        var kept: [UInt8]? = []
+
+        mutating func send(_ plain: [UInt8], wire: inout [UInt8]) {
+            wire.append(UInt8(ascii: kept == nil ? "c" : "h"))
+            kept?.append(UInt8(ascii: "c"))
+        }
+
+        mutating func receive(_ arrived: [UInt8], wire: inout [UInt8]) -> [UInt8] {
+            guard let waiting = kept.take() else {
+                return arrived.map { $0 == UInt8(ascii: "~") ? UInt8(ascii: "+") : $0 }
+            }
+            wire += waiting
+            return []
+        }
+    }
+
+    @Test func `all bytes go through a transport, which may shake hands first`() async throws {
+        let server = try OddServer { connection in
+            var byte: UInt8 = 0
+            while unsafe recv(connection, &byte, 1, 0) == 1 {
+                OddServer.send(byte == UInt8(ascii: "h") ? "!" : "~OK\r\n", to: connection)
+            }
+        }
+        var configuration = Martlet.Configuration(nodes: ["127.0.0.1:\(server.port)"])
+        configuration.transport = { _, _ in Dialect() }
+        configuration.timeout = .seconds(60)
+        #expect(try await Martlet(configuration).set("key", to: "value"))
+    }
+
     @Test func `who is cancelled does not wait`() async throws {
         let server = try OddServer { OddServer.readAll($0) }
         let client = try client(server).with(timeout: .seconds(60))

@@ -109,7 +109,17 @@ class Words:
                 words.append(random.choice(OPTIONS[name].split()).encode())
         else:
             words += self.arguments(name, len(words), arity, first, last, step)
+        if first and random.random() < 0.05:
+            words = self.call_options() + words
         return encode(words)
+
+    def call_options(self):
+        """The words of a DCALL around a command."""
+        random = self.random
+        until = random.choice((b"4000000000000", b"4000000000000", b"1", self.value()))
+        return [b"dcall", *random.choice((
+            [b"r", b"all", b"w", b"1"], [b"after", self.known_context()[1]],
+            [b"once", b"%d" % random.randrange(1000), b"until", until])), b"do"]
 
     def row(self):
         """Half of them on keys: those are what most states depend on."""

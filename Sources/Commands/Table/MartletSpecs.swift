@@ -28,6 +28,18 @@ enum MartletSpecs {
             categories: [.fast, .connection],
             complexity: "O(1)",
             summary: "Set and show the quorums of the current connection"),
+        CommandSpec(
+            .dynamoCall, "dcall", arity: -4, group: .martlet, since: "0.1.0",
+            flags: [.write, .noMulti],
+            categories: [.write, .slow],
+            complexity: "That of the command",
+            summary: "Run a command under quorums of its own, at most once, or after a context"),
+        CommandSpec(
+            .ringWatch, "ringwatch", arity: 1, group: .martlet, since: "0.1.0",
+            flags: [.noscript, .loading, .stale, .fast],
+            categories: [.fast],
+            complexity: "O(N) where N is the number of members",
+            summary: "Be told by a push message when CLUSTER SLOTS may have changed"),
     ]
 
     /// Sent by nodes only, never listed: the steps of plans that no client command stands for.

@@ -4,11 +4,15 @@ internal import RESP
 
 extension Martlet {
     /// All values of `key` that nobody has replaced yet, with the context that replaces them.
+    ///
+    /// With `seen`, the answer is no older than that, whichever replicas it takes.
     public func getVersioned<Value: StoredValue>(
-        _ key: Key, as type: Value.Type = String.self, consistency: Consistency = Consistency()
+        _ key: Key, as type: Value.Type = String.self, after seen: CausalContext = .nothing,
+        consistency: Consistency = Consistency()
     ) async throws -> Versioned<Value> {
-        let client = patient(consistency)
-        let reply = try await client.read(["DGET", key] + consistency.readWords, on: key)
+        let reply = try await patient(consistency).read(
+            ["DGET", key] + consistency.readWords, on: key,
+            options: seen == .nothing ? [] : ["AFTER".storedBytes, seen.bytes])
         let parts = try reply.items()
         guard parts.count == 2 else { throw reply.unexpected("\(parts.count) parts instead of 2") }
         return Versioned(
@@ -76,9 +80,4 @@ extension Martlet {
 
     /// Each has been repeated already where that was safe: more would only keep the caller waiting.
     private static var updatesMax: Int { 3 }
-
-    /// Where a node is told how long to wait, it is left the time to say what came of that.
-    private func patient(_ consistency: Consistency) -> Martlet {
-        consistency.timeout.map { with(timeout: $0 + .seconds(1)) } ?? self
-    }
 }

@@ -58,7 +58,8 @@ extension Martlet {
     ) async -> Result<(places: [Int], values: [Value?]), ClientError> {
         let wanted = part.places.map { keys[$0].bytes }
         let command = Command(
-            [Array("MGET".utf8)] + wanted, key: wanted.first, node: part.node, isRead: true)
+            [Array("MGET".utf8)] + wanted, options: options, key: wanted.first, node: part.node,
+            isRead: true)
         do throws(ClientError) {
             let reply = try await carrier.carry(command, within: timeout)
             let values = try reply.values(type)

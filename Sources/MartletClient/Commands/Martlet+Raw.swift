@@ -13,6 +13,13 @@ extension Martlet {
     public func command(
         _ words: any StoredValue..., on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
+        try await command(words: words, on: key, isRead: isRead)
+    }
+
+    /// The same, with the words in a list.
+    public func command(
+        words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
+    ) async throws -> Response {
         try Self.checkShareable(words.map(\.storedBytes))
         let reply = try await isRead ? read(words, on: key) : write(words, on: key)
         return Response(reply)

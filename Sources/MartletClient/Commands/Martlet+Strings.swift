@@ -109,7 +109,7 @@ extension Martlet {
     /// Adds to the number under `key`, which begins at 0. Returns what it is now.
     ///
     /// Concurrent increments all count, at whichever nodes. One whose outcome is unknown is never
-    /// repeated: it fails, and says so.
+    /// repeated without a token (see `once(_:)`): it fails, and says so.
     @discardableResult
     public func incr(_ key: Key, by amount: Int = 1) async throws -> Int {
         try await write(["INCRBY", key, amount], on: key).integer()

@@ -1,7 +1,7 @@
 internal import Essentials
 internal import HashSlots
 
-/// One command as it goes to a node, and where it had best go.
+/// One command as it goes to a node, or several that go together, and where it had best go.
 struct Command: Sendable {
     /// In the protocol's form: an array of bulk strings.
     let bytes: [UInt8]
@@ -11,36 +11,67 @@ struct Command: Sendable {
     let node: Endpoint?
     /// It changes nothing: sending it twice does no harm.
     let isRead: Bool
+    /// Neither does it with an idempotency token.
+    var hasToken = false
+    /// How many commands a pipeline has: it is answered by the array of their replies.
+    private(set) var pipelined: Int?
+    private let firstWord: [UInt8]
 
-    init(_ words: [[UInt8]], key: [UInt8]? = nil, node: Endpoint? = nil, isRead: Bool = false) {
-        bytes = Self.encode(words)
+    /// - Parameter options: of a `DCALL` around it; none for the command by itself.
+    init(
+        _ words: [[UInt8]], options: [[UInt8]] = [], key: [UInt8]? = nil, node: Endpoint? = nil,
+        isRead: Bool = false
+    ) {
+        bytes = Self.encode(options.isEmpty ? words : Self.call(options) + words)
         slot = key.map { HashSlots.slot(of: $0) }
+        firstWord = words.first ?? []
         self.node = node
         self.isRead = isRead
     }
 
+    init(pipeline bytes: [UInt8], count: Int, node: Endpoint?, isRead: Bool) {
+        self.bytes = bytes
+        self.node = node
+        self.isRead = isRead
+        (slot, pipelined, firstWord) = (nil, count, [])
+    }
+
     /// Its first word, in capitals.
     var name: String {
-        let lines = bytes.prefix(64).split(separator: UInt8(ascii: "\n"))
-        return lines.count > 2
-            ? String(decoding: lines[2].dropLast(), as: UTF8.self).uppercased() : ""
+        guard pipelined == nil else { return "PIPELINE" }
+        return String(decoding: firstWord.prefix(64), as: UTF8.self).uppercased()
+    }
+
+    /// The words before a command that has options of its own.
+    static func call(_ options: [[UInt8]]) -> [[UInt8]] {
+        [Array("DCALL".utf8)] + options + [Array("DO".utf8)]
     }
 
     static func encode(_ words: [[UInt8]]) -> [UInt8] {
         var bytes: [UInt8] = []
         // A mark, at most twenty digits and two line ends for each word, which few words need.
         bytes.reserveCapacity(words.reduce(16) { $0 + $1.count + 16 })
-        func append(_ mark: Unicode.Scalar, _ number: Int) {
-            bytes.append(UInt8(ascii: mark))
-            bytes.appendDecimal(Int64(number))
-            bytes.append(contentsOf: [UInt8(ascii: "\r"), UInt8(ascii: "\n")])
-        }
-        append("*", words.count)
-        for word in words {
-            append("$", word.count)
-            bytes.append(contentsOf: word)
-            bytes.append(contentsOf: [UInt8(ascii: "\r"), UInt8(ascii: "\n")])
-        }
+        bytes.appendHead("*", words.count)
+        for word in words { bytes.appendWord(word) }
         return bytes
+    }
+}
+
+extension [UInt8] {
+    mutating func appendHead(_ mark: Unicode.Scalar, _ number: Int) {
+        // A mark, at most twenty digits, and the end of the line.
+        append(addingCapacity: 23) { line in
+            line.append(UInt8(ascii: mark))
+            line.appendDecimal(Int64(number))
+            line.append(UInt8(ascii: "\r"))
+            line.append(UInt8(ascii: "\n"))
+        }
+    }
+
+    mutating func appendWord(_ word: [UInt8]) {
+        appendHead("$", word.count)
+        append(contentsOf: word)
+        append(UInt8(ascii: "\r"))
+        append(UInt8(ascii: "\n"))
     }
 }

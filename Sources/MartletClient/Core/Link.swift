@@ -28,12 +28,16 @@ struct Link: Sendable {
         case slotTable
         /// Whether the node is still there.
         case check
+        /// Nobody has asked: the node says that the slot table may be another one.
+        case ringChange
         case call(CallID)
     }
 
     private struct Expectation: Sendable {
         let recipient: Recipient
         let size: Int
+        /// See `Command.pipelined`.
+        let pipelined: Int?
         let sentNs: UInt64
         /// How long the answer may take.
         let patienceNs: UInt64
@@ -65,6 +69,8 @@ struct Link: Sendable {
     private var parser = ReplyParser()
     /// Bytes of the reply that is still coming.
     private var partSize = 0
+    /// The replies so far of the pipeline whose turn it is.
+    private var gathered: [RESP.Reply] = []
     private var heardNs: UInt64 = 0
     private var latency = Latency()
     private var zone: String?
@@ -118,11 +124,12 @@ struct Link: Sendable {
     ///
     /// - Parameter patienceNs: how long the answer may take, if that is longer than usual.
     mutating func expect(
-        _ recipient: Recipient, size: Int, nowNs: UInt64, patienceNs: UInt64 = 0
+        _ recipient: Recipient, size: Int, pipelined: Int? = nil, nowNs: UInt64,
+        patienceNs: UInt64 = 0
     ) {
         expectations.append(
             Expectation(
-                recipient: recipient, size: size, sentNs: nowNs,
+                recipient: recipient, size: size, pipelined: pipelined, sentNs: nowNs,
                 patienceNs: max(patienceNs, Self.patienceMinNs)))
         unansweredSize += size
     }
@@ -142,9 +149,16 @@ struct Link: Sendable {
                 guard partSize <= Self.replySizeMax else { throw Self.failure("endless reply") }
                 return
             case .failed(let reason): throw Self.failure(reason)
-            // Nobody has asked for it.
-            case .reply(.push): partSize = 0
-            case .reply(let reply):
+            case .reply(.push(let words)):
+                partSize = 0
+                if words.first == .bulk("ring") { replies.append((.ringChange, .null)) }
+            case .reply(var reply):
+                if let count = expectations.first?.pipelined {
+                    if gathered.isEmpty { gathered.reserveCapacity(count) }
+                    gathered.append(reply)
+                    guard gathered.count == count else { continue }
+                    reply = .array(exchange(&gathered, with: []))
+                }
                 partSize = 0
                 guard let next = expectations.popFirst() else {
                     throw Self.failure("reply to nothing")
@@ -170,6 +184,7 @@ struct Link: Sendable {
         }
         unansweredSize = 0
         partSize = 0
+        gathered = []
         parser = ReplyParser()
         latency = Latency()
         failures += 1

@@ -12,7 +12,11 @@ struct Pool: Sendable {
         var connectionsPerNode = 1
         /// What a new connection says first, a command each.
         var greeting: [[UInt8]] = []
-        /// How old the slot table may get.
+        /// Whether the slot table is asked for at all; without it calls go to the seeds.
+        var followsRing = true
+        /// Whether nodes are to tell when it has changed.
+        var watchesRing = false
+        /// How old it may get where none does.
         var refreshNs: UInt64 = 30_000_000_000
         /// After so long without work a connection is asked whether it lives; nil for never.
         var checkNs: UInt64?
@@ -46,6 +50,8 @@ struct Pool: Sendable {
     private var connections: UInt64 = 0
     private var refreshAtNs: UInt64 = 0
     private var askedNs: UInt64?
+    /// Whether a change was told since then, which the answer may not have.
+    private var isOutdated = false
     // Kept for their memory.
     private var candidates: [Int] = []
     private var loads: [Balancer.Load] = []
@@ -69,7 +75,7 @@ struct Pool: Sendable {
 
     /// When `settle` has something to do.
     var wakeNs: UInt64 {
-        let refreshing = hasReady ? refreshAtNs : .max
+        let refreshing = hasReady && settings.followsRing ? refreshAtNs : .max
         return links.reduce(refreshing) { min($0, $1.wakeNs ?? checkAtNs($1)) }
     }
 
@@ -124,7 +130,8 @@ struct Pool: Sendable {
     ) -> ConnectionID {
         let connection = links[place].connection
         links[place].expect(
-            .call(call), size: command.bytes.count, nowNs: scope.nowNs, patienceNs: patienceNs)
+            .call(call), size: command.bytes.count, pipelined: command.pipelined,
+            nowNs: scope.nowNs, patienceNs: patienceNs)
         scope.effects.append(.send(connection, command.bytes))
         return connection
     }
@@ -180,6 +187,7 @@ struct Pool: Sendable {
         let loss = failure.map { lose(index, $0, &scope) }
         if !wasReady, links[index].isReady {
             scope.effects.append(.tell(.connected(node: endpoint.description)))
+            if settings.watchesRing { ask(["RINGWATCH"], .check, over: index, &scope) }
             if case .zoneFirst = settings.balancing {
                 ask(["CONFIG", "GET", "zone"], .zone, over: index, &scope)
             }
@@ -187,15 +195,21 @@ struct Pool: Sendable {
         for (recipient, reply) in replies {
             switch recipient {
             case .greeting, .zone, .check: break
+            case .ringChange:
+                // All clients hear of it at once.
+                refreshSoon(
+                    scope.nowNs + UInt64.random(in: 0...Self.refreshPauseNs / 2, using: &random))
+                isOutdated = true
             case .call(let id):
                 calls.append((id, reply))
                 judge(index, by: reply, &scope)
             case .slotTable:
                 guard let told = SlotTable(reply, from: endpoint) else { continue }
+                adopt(told, &scope)
+                guard !isOutdated else { continue }
                 refreshAtNs =
                     scope.nowNs + settings.refreshNs / 2
                     + UInt64.random(in: 0...settings.refreshNs / 2, using: &random)
-                adopt(told, &scope)
             }
         }
         return loss
@@ -224,7 +238,9 @@ struct Pool: Sendable {
 
     private mutating func judge(_ index: Int, by reply: RESP.Reply, _ scope: inout Scope) {
         var error: ClientError?
-        if case .error(let text) = reply { error = ClientError(node: text, isRead: true) }
+        // Of a pipeline the last reply counts.
+        let last = if case .array(let replies) = reply { replies.last } else { Optional(reply) }
+        if case .error(let text) = last { error = ClientError(node: text, isRead: true) }
         guard links[index].health.noteAnswer(error: error?.code, nowNs: scope.nowNs), let error
         else { return }
         scope.effects.append(.tell(.ejected(node: links[index].endpoint.description, error)))
@@ -247,8 +263,7 @@ struct Pool: Sendable {
         let pauseNs = Self.redialling.pauseNs(after: link.failures + 1, using: &random)
         let calls = links[index].lose(restingUntilNs: scope.nowNs + pauseNs)
         // Who is there may have changed with it.
-        let earliestNs = askedNs.map { $0 + Self.refreshPauseNs } ?? scope.nowNs
-        refreshAtNs = min(refreshAtNs, max(scope.nowNs, earliestNs))
+        refreshSoon(scope.nowNs)
         return Loss(
             connection: link.connection, calls: calls,
             error: ClientError(error.code, "\(link.endpoint): \(error.message)", error.outcome),
@@ -290,15 +305,20 @@ struct Pool: Sendable {
         connect(to: told.nodes, scope)
     }
 
+    private mutating func refreshSoon(_ atNs: UInt64) {
+        let earliestNs = askedNs.map { $0 + Self.refreshPauseNs } ?? atNs
+        refreshAtNs = min(refreshAtNs, max(atNs, earliestNs))
+    }
+
     private mutating func refresh(_ scope: inout Scope) {
-        guard refreshAtNs <= scope.nowNs, hasReady else { return }
+        guard refreshAtNs <= scope.nowNs, hasReady, settings.followsRing else { return }
         // Asked again, of somebody else perhaps, unless there is an answer before.
         refreshAtNs = scope.nowNs + Self.refreshPauseNs
         let able = links.indices.filter {
             links[$0].hasRoom && !links[$0].isSilent(nowNs: scope.nowNs)
         }
         guard let index = able.randomElement(using: &random) else { return }
-        askedNs = scope.nowNs
+        (askedNs, isOutdated) = (scope.nowNs, false)
         ask(["CLUSTER", "SLOTS"], .slotTable, over: index, &scope)
     }
 

@@ -12,6 +12,8 @@ struct SlotTable: Sendable, Equatable {
     /// For each of them, the part of its slots of which it is the first replica; above 0. First
     /// places are dealt out by weight, so who chooses among replicas by this follows the weights.
     private(set) var weights: [Double] = []
+    /// Whether every node holds every slot.
+    private(set) var isEverywhere = false
     /// The different lists of replicas, as places in `nodes`.
     private var lists: [[Int]] = [[]]
     /// For each slot the place of its list.
@@ -50,6 +52,7 @@ struct SlotTable: Sendable, Equatable {
             slots[list[0]].led += 1
             for node in list { slots[node].held += 1 }
         }
+        isEverywhere = lists.dropFirst().allSatisfy { [nodes] in $0.count == nodes.count }
         weights = slots.map { $0.led / $0.held }
     }
 

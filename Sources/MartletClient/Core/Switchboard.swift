@@ -62,6 +62,10 @@ struct Switchboard: Sendable {
         var last: ConnectionID?
         /// What came of the attempt before.
         var trouble: ClientError?
+        /// Whether an earlier attempt, with the same token, may have been carried out.
+        var isInDoubt = false
+
+        var isRepeatable: Bool { command.isRead || command.hasToken }
     }
 
     /// The first of them and what is made of its failures.
@@ -145,7 +149,11 @@ struct Switchboard: Sendable {
     }
 
     private mutating func answer(_ id: CallID, _ result: Result<RESP.Reply, ClientError>) {
-        guard calls.removeValue(forKey: id) != nil else { return }
+        guard let call = calls.removeValue(forKey: id) else { return }
+        // That the last attempt has done nothing says nothing of those before.
+        let result = result.mapError {
+            call.isInDoubt ? ClientError($0.code, $0.message, .unknown) : $0
+        }
         scope.effects.append(.answer(id, result))
     }
 
@@ -201,7 +209,7 @@ struct Switchboard: Sendable {
         call.attempts += 1
         calls[id] = call
         let patienceNs = scope.nowNs + settings.readPatienceNs
-        if call.command.isRead, patienceNs < call.deadlineNs { alarms.set(id, atNs: patienceNs) }
+        if call.isRepeatable, patienceNs < call.deadlineNs { alarms.set(id, atNs: patienceNs) }
         // Not of many keys that one node was chosen for: another would have to hand them on.
         let isOfOneKey = call.command.slot != nil && call.command.node == nil
         guard settings.hedgesReads, call.command.isRead, isOfOneKey else { return }
@@ -248,7 +256,9 @@ struct Switchboard: Sendable {
         // Once, another node may do at once what this one does not.
         let isFree = call.attempts == 1 && !error.asksForPause
         let pauseNs = isFree ? 0 : Self.repeating.pauseNs(after: call.attempts, using: &random)
-        guard error.isRetryable, call.attempts < Self.attemptsMax,
+        let isLost = call.command.hasToken && [.disconnected, .underWay].contains(error.code)
+        if isLost { calls[id]?.isInDoubt = true }
+        guard error.isRetryable || isLost, call.attempts < Self.attemptsMax,
             scope.nowNs + pauseNs < call.deadlineNs, budget.spend()
         else { return answer(id, .failure(error)) }
         calls[id]?.trouble = error
@@ -282,10 +292,11 @@ struct Switchboard: Sendable {
             case .sent(let connection, let sentNs):
                 // Only once: the command itself may take that long, wherever it is carried out.
                 let isOverdue = scope.nowNs >= sentNs + settings.readPatienceNs
-                guard call.command.isRead, call.attempts == 1, isOverdue || budget.isAmple,
+                guard call.isRepeatable, call.attempts == 1, isOverdue || budget.isAmple,
                     pool.hasReady(besides: connection), budget.spend()
                 else { continue }
                 scope.effects.append(.tell(.hedged))
+                calls[id]?.isInDoubt = call.command.hasToken
                 wait(id)
             }
         }

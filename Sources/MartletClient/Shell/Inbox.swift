@@ -46,17 +46,16 @@ final class Inbox: Sendable {
 
     /// After the end whoever waits for something is told at once.
     func post(_ message: Message) {
-        let isOver = state.withLock { state in
-            guard !state.isOver else { return true }
+        let (isOver, wasAwake) = state.withLock { state in
+            guard !state.isOver else { return (true, true) }
             state.messages.append(message)
-            if !state.isAwake {
-                state.isAwake = true
-                var byte: UInt8 = 0
-                _ = unsafe write(ringDescriptor, &byte, 1)
-            }
-            return false
+            return (false, exchange(&state.isAwake, with: true))
         }
         if isOver { Self.refuse(message) }
+        guard !wasAwake else { return }
+        // Not under the lock: it is the first thing that the thread asks for.
+        var byte: UInt8 = 0
+        _ = unsafe write(ringDescriptor, &byte, 1)
     }
 
     func take() -> [Message] {

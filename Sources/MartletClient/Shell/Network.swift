@@ -13,12 +13,15 @@ final class Network: Carrier {
         let slots = Mutex<SlotTable?>(nil)
     }
 
-    init(_ settings: Switchboard.Settings, _ observer: (any ClientObserver)?) throws(Problem) {
+    init(
+        _ settings: Switchboard.Settings, _ observer: (any ClientObserver)?,
+        _ transport: TransportMaker?
+    ) throws(Problem) {
         let inbox = try Inbox()
         let board = Board()
         self.inbox = inbox
         self.board = board
-        try startThread { NetworkLoop(settings, inbox, board, observer).run() }
+        try startThread { NetworkLoop(settings, inbox, board, observer, transport).run() }
     }
 
     deinit { inbox.post(.close(nil)) }

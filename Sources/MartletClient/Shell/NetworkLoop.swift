@@ -7,6 +7,7 @@ final class NetworkLoop {
     private let inbox: Inbox
     private let board: Network.Board
     private let observer: (any ClientObserver)?
+    private let transport: TransportMaker?
     private var switchboard: Switchboard
     private var sockets: [Socket] = []
     private var answers: [CallID: Inbox.Answer] = [:]
@@ -16,11 +17,12 @@ final class NetworkLoop {
 
     init(
         _ settings: Switchboard.Settings, _ inbox: Inbox, _ board: Network.Board,
-        _ observer: (any ClientObserver)?
+        _ observer: (any ClientObserver)?, _ transport: TransportMaker?
     ) {
         self.inbox = inbox
         self.board = board
         self.observer = observer
+        self.transport = transport
         switchboard = Switchboard(settings)
     }
 
@@ -91,9 +93,11 @@ final class NetworkLoop {
     private func carryOut(_ effect: Switchboard.Effect) {
         switch effect {
         case .dial(let connection, let endpoint, let attempt):
-            dial(Socket(connection, attempt: attempt), endpoint)
+            let transport = transport?(endpoint.host, endpoint.port)
+            dial(Socket(connection, attempt: attempt, transport), endpoint)
         case .send(let connection, let bytes):
-            sockets.first { $0.connection == connection }?.write(bytes)
+            let event = sockets.first { $0.connection == connection }?.write(bytes)
+            if case .lost(let reason) = event { inbox.post(.lost(connection, reason)) }
         case .hangUp(let connection): sockets.removeAll { $0.connection == connection }
         case .answer(let id, let result):
             answers.removeValue(forKey: id)?.resume(returning: result)

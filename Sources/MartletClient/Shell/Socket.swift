@@ -28,9 +28,11 @@ final class Socket {
     private var addresses: ArraySlice<Address> = []
     private var output: [UInt8] = []
     private var sentCount = 0
+    private var transport: (any Transport)?
 
     /// - Parameter attempt: how many have failed before.
-    init(_ connection: ConnectionID, attempt: Int) {
+    init(_ connection: ConnectionID, attempt: Int, _ transport: (any Transport)?) {
+        self.transport = transport
         self.connection = connection
         self.attempt = attempt
     }
@@ -81,7 +83,7 @@ final class Socket {
         guard isConnected else { return finishConnecting() }
         flush()
         let count = unsafe recv(descriptor, &chunk, chunk.count, 0)
-        if count > 0 { return .received(Array(chunk[..<count])) }
+        if count > 0 { return receive(Array(chunk[..<count])) }
         if count == 0 { return .lost("the node has closed the connection") }
         return Self.isPassing(errno) ? .none : .lost(Problem().description)
     }
@@ -97,7 +99,31 @@ final class Socket {
         return .connected
     }
 
-    func write(_ bytes: [UInt8]) {
+    private func receive(_ bytes: [UInt8]) -> Event {
+        var wire: [UInt8] = []
+        do {
+            let plain = try transport?.receive(bytes, wire: &wire) ?? bytes
+            if !wire.isEmpty { enqueue(wire) }
+            return plain.isEmpty ? .none : .received(plain)
+        } catch {
+            return .lost("\(error)")
+        }
+    }
+
+    func write(_ bytes: [UInt8]) -> Event {
+        var wire = transport == nil ? bytes : []
+        do {
+            try transport?.send(bytes, wire: &wire)
+        } catch {
+            // At once: what follows would get the replies of what is missing.
+            close()
+            return .lost("\(error)")
+        }
+        enqueue(wire)
+        return .none
+    }
+
+    private func enqueue(_ bytes: [UInt8]) {
         // The first ones are not copied, however large they are.
         if output.isEmpty { output = bytes } else { output += bytes }
     }

@@ -84,6 +84,7 @@ final class ClientSession: StreamHandler {
     private var activeSeenNs: UInt64 = 0
     /// What the client has asked for its connection, and what that comes to.
     var quorums: SessionQuorums
+    var ringWatch: RingWatch?
 
     enum ReplyMode { case on, off, skipNext, skipThis }
 
@@ -574,6 +575,7 @@ final class ClientSession: StreamHandler {
             desk.node.log.info("closed an idle client", ["client": .text(info.address)])
             return close()
         }
+        tellOfRing()
         if quietSeconds > 0 { releaseSpare() }
         if leavesAll(forSeconds: quietSeconds) { return closeUnread() }
         if isClosing, quietSeconds >= Self.closingSecondsMax { stream?.close() }

@@ -107,11 +107,15 @@ struct Stage {
 
     mutating func call(_ words: String..., isRead: Bool = false, timeoutMs: UInt64 = 5000) -> CallID
     {
-        calls += 1
-        let id = CallID(rawValue: calls)
         let command = Command(
             words.map { Array($0.utf8) }, key: words.count > 1 ? Array(words[1].utf8) : nil,
             isRead: isRead)
+        return call(command, timeoutMs: timeoutMs)
+    }
+
+    mutating func call(_ command: Command, timeoutMs: UInt64 = 5000) -> CallID {
+        calls += 1
+        let id = CallID(rawValue: calls)
         apply(.called(id, command, deadlineNs: nowNs + timeoutMs * Self.ms))
         return id
     }

@@ -15,6 +15,7 @@ struct ConnectionCommands: CommandHandler {
         .reset: { group, _ in group.reset() },
         .quit: { group, _ in group.quit() },
         .consistency: { $0.changeConsistency($1) },
+        .ringWatch: { group, _ in group.watchRing() },
         .clientReply: { $0.setReplyMode($1[2]) },
         .readOnly: { group, _ in group.answer(.ok) },
         .readWrite: { group, _ in group.answer(.ok) },
@@ -34,6 +35,16 @@ struct ConnectionCommands: CommandHandler {
         answer(.ok)
     }
 
+    /// Answers the epoch of the topology.
+    private func watchRing() {
+        guard session.encoder.version == .three else {
+            return answer(.error("ERR RINGWATCH needs push messages: say HELLO 3 first"))
+        }
+        let watch = RingWatch(desk.host)
+        session.ringWatch = watch
+        answer(.integer(Int64(clamping: watch.epoch)))
+    }
+
     /// There is one database, as in Redis Cluster.
     private func select(_ text: [UInt8]) {
         switch Int64(decimal: text) {
@@ -48,6 +59,7 @@ struct ConnectionCommands: CommandHandler {
         session.transaction.forget(desk.node)
         session.encoder.version = .two
         session.replyMode = .on
+        session.ringWatch = nil
         info.name = ""
         info.isExemptFromEviction = false
         info.leavesUseUnchanged = false

@@ -57,17 +57,19 @@ struct TransactionCommands: CommandHandler {
         switch invocation {
         case .session(let id, _):
             if Self.carriedOutAtOnce.contains(id) { return false }
-            // Between the replies of EXEC there is nothing to leave out.
-            if CommandTable.spec(id).flags.contains(.noMulti) || id == .clientReply {
-                refuseQueued(.error("ERR Command not allowed inside a transaction"))
-                return true
-            }
         case .failure(let reply) where !Self.failsWhenCarriedOut(reply):
             if session.pending.command == .exec { abort(reply) } else { refuseQueued(reply) }
             return true
         case .key, .plan, .failure: break
         }
         let command = session.pending.command
+        // Between the replies of EXEC there is nothing to leave out.
+        if let command,
+            CommandTable.spec(command).flags.contains(.noMulti) || command == .clientReply
+        {
+            refuseQueued(.error("ERR Command not allowed inside a transaction"))
+            return true
+        }
         let isWrite = command.map { CommandTable.spec($0).flags.contains(.write) } ?? false
         let reply = state.queued?.append(
             queued(invocation), isWrite: isWrite, sizeMax: desk.configuration.commandBytesMax)

@@ -1,6 +1,7 @@
 import Essentials
 import Foundation
 import Histories
+import MartletClient
 import RESP
 import Synchronization
 
@@ -21,6 +22,8 @@ final class Load: Sendable {
         /// Deletes registers now and then. A plain delete takes away what its coordinator knows:
         /// only where reads and writes overlap is that all there is.
         var removes = false
+        /// Where there are any, the clients make their calls by these, in turn.
+        var libraries: [Martlet] = []
     }
 
     /// A request that was not answered as it should have been.
@@ -57,9 +60,11 @@ final class Load: Sendable {
         let endpoints = nodes.map(\.place.client)
         let threads = (0..<plan.clients).map { index in
             Background { [self] in
-                var worker = LoadWorker(
-                    index, plan, board,
-                    LoadClient(endpoints, first: index, patience: plan.patience))
+                var call = LoadClient(endpoints, first: index, patience: plan.patience).call
+                if !plan.libraries.isEmpty {
+                    call = plan.libraries[index % plan.libraries.count].callAndWait
+                }
+                var worker = LoadWorker(index, plan, board, call)
                 while !isStopped.load(ordering: .relaxed) {
                     answered.add(worker.step(), ordering: .relaxed)
                     if plan.pauseUs > 0 { usleep(plan.pauseUs) }

@@ -1,17 +1,17 @@
 import Foundation
 import RESP
 
-/// A client with a list of nodes: it goes on to the next one when its node answers nothing or
-/// refuses. It never asks twice. Confined to its thread.
-final class LoadClient {
-    enum Answer {
-        case reply(Reply)
-        /// It had no effect and will have none.
-        case refused(String)
-        /// It may have had an effect, or have one later.
-        case unknown(String)
-    }
+enum LoadAnswer {
+    case reply(Reply)
+    /// It had no effect and will have none.
+    case refused(String)
+    /// It may have had an effect, or have one later.
+    case unknown(String)
+}
 
+/// A client with a list of nodes: it goes on to the next one when its node answers nothing or
+/// refuses. It never asks twice, and so hides nothing that nodes do. Confined to its thread.
+final class LoadClient {
     /// Errors that a node answers before it does anything.
     private static let refusals = [
         "CLUSTERDOWN", "TRYAGAIN", "LOADING", "DISKFULL", "OVERLOADED",
@@ -33,7 +33,7 @@ final class LoadClient {
         place = first % endpoints.count
     }
 
-    func call(_ words: [[UInt8]]) -> Answer {
+    func call(_ words: [[UInt8]]) -> LoadAnswer {
         do {
             if connection == nil {
                 connection = try RedisConnection(to: endpoints[place], timeout: patience)

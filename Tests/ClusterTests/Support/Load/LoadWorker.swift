@@ -15,15 +15,18 @@ struct LoadWorker {
     private(set) var record = Load.Record()
     private let plan: Load.Plan
     private let board: LoadBoard
-    private let client: LoadClient
+    private let call: ([[UInt8]]) -> LoadAnswer
     private let values: ValueMaker
     private var random: SeededRandom
     private var registers: [Register]
 
-    init(_ index: Int, _ plan: Load.Plan, _ board: LoadBoard, _ client: LoadClient) {
+    init(
+        _ index: Int, _ plan: Load.Plan, _ board: LoadBoard,
+        _ call: @escaping ([[UInt8]]) -> LoadAnswer
+    ) {
         self.plan = plan
         self.board = board
-        self.client = client
+        self.call = call
         values = ValueMaker(seed: plan.seed)
         random = SeededRandom(seed: plan.seed &* 1_000_003 &+ UInt64(index))
         let first = index * LoadBoard.registersPerClient
@@ -133,7 +136,7 @@ struct LoadWorker {
         _ words: [[UInt8]], _ key: String, _ action: Event.Action
     ) -> Outcome {
         let begin = Self.nowNs
-        let answer = client.call(words)
+        let answer = call(words)
         let end = Self.nowNs
         switch answer {
         case .reply(let reply):
@@ -154,7 +157,7 @@ struct LoadWorker {
         _ words: [String], _ key: String, _ interpret: (Reply) -> Event.Action
     ) -> Outcome {
         let begin = Self.nowNs
-        let answer = client.call(words.map { Array($0.utf8) })
+        let answer = call(words.map { Array($0.utf8) })
         let end = Self.nowNs
         switch answer {
         case .reply(let reply):

@@ -51,7 +51,7 @@ extension Cluster {
         for node in nodes {
             var reader = LoadWorker(
                 0, plan, LoadBoard(plan),
-                LoadClient([node.place.client], first: 0, patience: plan.patience))
+                LoadClient([node.place.client], first: 0, patience: plan.patience).call)
             for key in history.registers { reader.readRegister(key) }
             guard reader.record.troubles.isEmpty else {
                 throw Failure("a last read at \(node.name): \(reader.record.troubles[0])")

@@ -1,0 +1,167 @@
+internal import Essentials
+internal import Hashing
+internal import Placement
+internal import RESP
+
+// The values of the key `martlet:once:UNTIL:TOKEN`. On disk. Never reorder or reuse.
+//
+//     a claim      empty
+//     a receipt    version (1) = 1
+//                  XXH3-64 of the command's words, each behind its size (8, little endian)
+//                  the reply, in RESP3
+//
+// What cannot be read counts as a claim.
+
+/// `DCALL ONCE token UNTIL time DO command`: carried out at most once, however often, and through
+/// whichever nodes, it is sent until then. Who sends it again gets the first reply.
+///
+/// A receipt beside the write would not do: a coordinator may die with the only copy of both, and
+/// bring them back after the command was made again elsewhere. So an attempt first puts a claim at
+/// a majority of the token's primaries, as a sibling of whatever is there, and then reads from a
+/// majority. Of two attempts one at least sees the other, as with the flags of Dekker's algorithm.
+/// One that sees itself alone carries the command out, and replaces its claim by a receipt; others
+/// take their claims back. One that ends in between leaves its claim: the outcome stays unknown.
+struct IdempotentCall: Sendable {
+    private enum Stage: Sendable {
+        case new
+        /// So a repetition claims nothing, and neither does one that cannot reach a majority.
+        case asking
+        case claiming
+        case looking
+        case running
+        /// The receipt is written, or the claim taken back. The reply stands if that fails.
+        case ending(Reply)
+    }
+
+    private static let tokenSizeMax = 128
+    private static let version: UInt8 = 1
+    /// Receipts outlive their tokens by as much as the clocks of two nodes that serve may differ.
+    private static let marginMs: Int64 = 120_000
+    private static let underWay = Reply.error(
+        "UNDERWAY another attempt with this token has begun, and its outcome is not known")
+    private static let expired = Reply.error(
+        "EXPIRED the token's time is over by the nodes' clock: what became of it is not known")
+
+    private var plan: MultiKeyPlan
+    private let key: [UInt8]
+    /// What a receipt of this command begins with.
+    private var head = [version]
+    private let expiry: Expiry
+    private var consistency: ConsistencyOverride
+    private var stage = Stage.new
+    /// The context that covers this attempt's claim, and nothing else.
+    private var claim: [UInt8]?
+
+    init(
+        _ plan: MultiKeyPlan, words: [[UInt8]], token: [UInt8], untilMs: Int64,
+        _ wanted: ConsistencyOverride
+    ) throws(CommandFailure) {
+        guard 1...Self.tokenSizeMax ~= token.count else {
+            throw CommandFailure("ERR a token has 1 to \(Self.tokenSizeMax) bytes")
+        }
+        guard 1...Int64.max / 2 ~= untilMs else { throw .invalidExpireTime("dcall") }
+        self.plan = plan
+        key = Array("martlet:once:\(untilMs):".utf8) + token
+        expiry = Expiry(untilMs + Self.marginMs, .milliseconds, isAbsolute: true)
+        consistency = wanted
+        for name in [Quorums.Name.r, .pr, .w, .pw] { consistency.quorums[name] = .quorum }
+        var bytes: [UInt8] = []
+        for word in words { bytes.appendSized(word) }
+        head.appendLittleEndian(xxh3(bytes))
+    }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        switch stage {
+        case .new: return ask([.dynamoGet], next: .asking)
+        case .asking:
+            let siblings = Self.siblings(replies[0])
+            if let reply = Self.refusal(replies) ?? kept(in: siblings) { return .finished(reply) }
+            // Who has left a claim may not have come to its deadline.
+            guard siblings.isEmpty else {
+                return ask([.expire(expiry, .ifNone)], next: .ending(Self.underWay))
+            }
+            return putClaim()
+        case .claiming:
+            if case .bulk(let context) = replies[0] { claim = context }
+            if let refusal = Self.refusal(replies) { return withdraw(refusal) }
+            return ask([.dynamoGet, .timeToLive(.milliseconds)], next: .looking)
+        case .looking:
+            if let reply = Self.refusal(replies) ?? judge(replies) { return withdraw(reply) }
+            stage = .running
+            return run([])
+        case .running: return run(replies)
+        case .ending(let reply): return .finished(reply)
+        }
+    }
+
+    private mutating func putClaim() -> MultiKeyPlan.Step {
+        stage = .claiming
+        // The deadline waits for no read: it is to be wherever the claim is, also if that fails.
+        var atOnce = consistency
+        atOnce.quorums.r = .one
+        atOnce.quorums.pr = .number(0)
+        return .requests([
+            KeyRequest(key: key, operation: .dynamoPut(context: [], []), consistency: consistency),
+            KeyRequest(key: key, operation: .expire(expiry, []), consistency: atOnce),
+        ])
+    }
+
+    private static func refusal(_ replies: [Reply]) -> Reply? {
+        guard case .error(let text) = replies.first(where: \.isError) else { return nil }
+        let cause = ErrorLine(text)
+        // Too many claims at once are no fault of the command.
+        let code = cause.code == "ERR" ? "TRYAGAIN" : cause.code
+        return .error("\(code) the token could not be claimed: \(cause.message)")
+    }
+
+    private static func siblings(_ reply: Reply) -> [Reply] {
+        if case .array(let parts) = reply, case .array(let all) = parts.last { all } else { [] }
+    }
+
+    /// What a receipt says; nil where there is none.
+    private func kept(in siblings: [Reply]) -> Reply? {
+        for case .bulk(let receipt) in siblings where receipt.first == Self.version {
+            guard receipt.starts(with: head) else {
+                return .error("ERR the token was used for another command")
+            }
+            var parser = ReplyParser()
+            parser.append(Array(receipt.dropFirst(head.count)))
+            if case .reply(let reply) = parser.next() { return reply }
+        }
+        return nil
+    }
+
+    /// What is answered instead of carrying the command out; nil where this attempt is alone.
+    private func judge(_ replies: [Reply]) -> Reply? {
+        let siblings = Self.siblings(replies[0])
+        if let reply = kept(in: siblings) { return reply }
+        // Another claim has just come, and its deadline not yet.
+        guard case .integer(let leftMs) = replies[1], leftMs != -1 else { return Self.underWay }
+        guard leftMs > Self.marginMs else { return Self.expired }
+        return siblings == [.bulk([])] ? nil : Self.underWay
+    }
+
+    private mutating func run(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        let step = plan.advance(replies: replies)
+        guard case .finished(let reply) = step else { return step }
+        if case .error(let text) = reply, ErrorLine(text).saysNothingWasDone {
+            return withdraw(reply)
+        }
+        var receipt = head
+        ReplyEncoder(version: .three).encode(reply, into: &receipt)
+        var options = SetOptions()
+        options.deadline = .expire(expiry)
+        return ask([.set(receipt, options)], next: .ending(reply))
+    }
+
+    private mutating func withdraw(_ reply: Reply) -> MultiKeyPlan.Step {
+        guard let claim else { return .finished(reply) }
+        return ask([.dynamoDelete(context: claim)], next: .ending(reply))
+    }
+
+    private mutating func ask(_ operations: [Operation], next: Stage) -> MultiKeyPlan.Step {
+        stage = next
+        return .requests(
+            operations.map { KeyRequest(key: key, operation: $0, consistency: consistency) })
+    }
+}
