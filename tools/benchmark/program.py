@@ -23,7 +23,7 @@ class Parser(argparse.ArgumentParser):
 
 
 def parse(arguments):
-    sections = "\n".join(f"  {name:<14}{part.summary}" for name, part in SECTIONS.items())
+    sections = "\n".join(f"  {name:<15}{part.summary}" for name, part in SECTIONS.items())
     parser = Parser(
         prog="tools/bench",
         formatter_class=argparse.RawDescriptionHelpFormatter,

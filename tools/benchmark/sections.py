@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import disk, fairness, faults, instructions, moves, proc, recovery, repair
+from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -270,6 +270,11 @@ SECTIONS = {
     "restart": Section("kill -9 with five million keys", recovery.restart),
     "purge": Section("a million keys deleted, a million expired, a node away", recovery.purge),
     "moves": Section("members join, leave, are lost and weighed under load", moves.measure),
+    "client": Section("MartletClient beside hiredis: rate, CPU, allocations", library.cost),
+    "coordination": Section(
+        "client-driven against server-driven, five and nine nodes", library.coordination),
+    "balancing": Section("the client's strategies beside a slow node", library.balancing),
+    "client-faults": Section("the client through kill, pause, cut, join, leave", library.faults),
     "fairness": Section(
         "one polite client beside rude ones, and the node's memory", fairness.fairness),
 }

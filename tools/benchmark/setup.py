@@ -8,7 +8,8 @@ from pathlib import Path
 PACKAGES = {
     "etcd": ["etcd-server", "etcd-client"], "failover": [], "hints": [], "fairness": [],
     "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [],
-    "instructions": ["valgrind", "binutils"]}
+    "instructions": ["valgrind", "binutils"], "client": ["valgrind", "redis-tools"],
+    "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
 PACKAGES_DEFAULT = ["redis-server"]
 
 
