@@ -78,8 +78,17 @@ extension StorageEngine {
             return value
         } catch {
             guard error.isDamage else { throw error }
-            return nil
         }
+        // A read that a table's filter lets in by mistake may run on into a damaged block, where a
+        // scan that ends before it does not. Whether a key is seen must not depend on the range: a
+        // tree would lack it for ever, and no comparison of keys would miss it.
+        var found: [UInt8]?
+        // Where this fails, too, the key is lost here.
+        _ = try? scan(family, from: key, to: key + [0], limits: .unlimited) { _, value in
+            found = unsafe value.withUnsafeBufferPointer { unsafe Array($0) }
+            return true
+        }
+        return found
     }
 }
 

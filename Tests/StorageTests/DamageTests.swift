@@ -1,3 +1,4 @@
+import Essentials
 import Foundation
 import Records
 import Testing
@@ -94,6 +95,40 @@ import Testing
         for entriesMax in [1000, 7, 1] {
             #expect(try scan(ScanLimits(entriesMax: entriesMax, bytesMax: .max)) == all)
         }
+    }
+
+    @Test func `a long scan sees all that short ones see beside damage`() throws {
+        let scratch = try Scratch()
+        var storage = try scratch.open()
+        defer { storage.close() }
+        var random = SeededRandom(seed: 1)
+        // An older table, whose keys lie between the blocks of a newer one.
+        let keys = (0..<10_000).map { [UInt8($0 / 100 * 2), UInt8($0 % 100), 1] }
+        for (keys, size) in [(keys, 1), ((0..<100).map { [UInt8(2 * $0), 0] }, 5000)] {
+            var batch = WriteBatch()
+            for key in keys {
+                let value = (0..<size).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+                batch.put(key, value, in: .objects)
+            }
+            _ = try storage.write(batch, mayStall: true)
+            try storage.flush()
+        }
+        storage.close()
+        for part in 1..<20 { try Damage.flipBit(largestTable(scratch), at: Double(part) / 21) }
+        storage = try scratch.open()
+        func scan(from start: [UInt8], to end: [UInt8]?) throws -> Set<[UInt8]> {
+            var found: Set<[UInt8]> = []
+            _ = try storage.scanReadable(
+                .objects, from: start, to: end, limits: .unlimited, skipped: { _, _, _ in },
+                visit: { key, _ in found.insert(key.indices.map { key[$0] }).inserted })
+            return found
+        }
+        let seenAlone = try keys.filter {
+            try (try? storage.read($0, from: .objects, mayBlock: true)) == nil
+                && scan(from: $0, to: $0 + [0]) == [$0]
+        }
+        try #require(!seenAlone.isEmpty)
+        #expect(try Set(seenAlone).subtracting(scan(from: [], to: nil)) == [])
     }
 
     @Test func `a compaction that meets damage ends neither writes nor reads`() throws {
