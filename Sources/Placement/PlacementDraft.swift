@@ -17,6 +17,16 @@ struct PlacementDraft {
         zoneCounts = Array(repeating: 0, count: problem.partitionCount * problem.zoneCount)
     }
 
+    /// Replicas that have no member yet.
+    var missing: Int { problem.partitionCount * problem.replicaCount - counts.reduce(0, +) }
+
+    /// Vnodes that their members do not have already.
+    var moves: Int {
+        zip(replicas, problem.previous).reduce(0) { sum, rows in
+            sum + rows.0.count { !rows.1.contains($0) }
+        }
+    }
+
     func holds(_ member: Int, _ partition: Int) -> Bool {
         ownership[partition * problem.memberCount + member]
     }

@@ -54,7 +54,6 @@ public struct PlacementFigures: Equatable, Sendable {
             if let first = replicas.first { firsts[first] += 1 }
         }
         let owned = problem.ownership
-        let had = Self.sums(of: owned, problem)
         let moved = Self.sums(of: zip(draft.ownership, owned).map { $0 && !$1 }, problem)
         let meetings = Meetings(draft)
         nodes = problem.members.enumerated().map { index, member in
@@ -71,7 +70,7 @@ public struct PlacementFigures: Equatable, Sendable {
         replicas = table.replicaCount
         zoneViolations = Self.zoneViolations(draft)
         moves = previous.map { _ in moved.reduce(0, +) }
-        movesMin = previous.map { _ in Self.movesMin(had: had, shares: problem.shares) }
+        movesMin = previous.map { _ in problem.movesMin }
     }
 
     private static func sums(of pairs: [Bool], _ problem: PlacementProblem) -> [Int] {
@@ -88,18 +87,5 @@ public struct PlacementFigures: Equatable, Sendable {
                 !bounds.contains(draft.count(inZone: zone, partition))
             }
         }
-    }
-
-    /// What members lack of their shares must come; what none lacks but had to be dropped as well,
-    /// since the sum of all vnodes is given.
-    private static func movesMin(had: [Int], shares: Shares) -> Int {
-        let total = shares.partitionCount * shares.replicaCount
-        var lacking = 0
-        var keeping = 0
-        for (had, share) in zip(had, shares.vnodes) {
-            lacking += max(0, Int(share.rounded(.down)) - had)
-            keeping += min(had, Int(share.rounded(.up)))
-        }
-        return max(lacking, total - keeping)
     }
 }

@@ -27,6 +27,31 @@ struct PlacementFlow {
 
     private static let source = 0
     private static let sink = 1
+    /// With fewer pairs of partition and member, all are tried within a tenth of a second.
+    private static let manyPairs = 1 << 19
+
+    /// A whole placement with the fewest moves.
+    ///
+    /// Most changes need no pairs but those that are there, those of members that lack vnodes, and
+    /// those of partitions that lack replicas: at 1,000 members a hundredth of all. Where these do
+    /// with as few moves as the shares alone demand, no others can do better.
+    static func nearest(_ problem: PlacementProblem, owned: [Bool]) -> PlacementDraft {
+        let empty = PlacementDraft(problem)
+        let had = problem.previousCounts
+        let lacking = had.indices.filter { had[$0] < Int(problem.shares.vnodes[$0]) }
+        if owned.count >= manyPairs {
+            var flow = PlacementFlow(empty, preferring: owned)
+            flow.addMembers(vnodes: nil)
+            flow.addPartitions { partition in
+                let previous = problem.previous[partition]
+                guard previous.count >= problem.replicaCount else { return nil }
+                return previous + lacking.filter { !previous.contains($0) }
+            }
+            let found = flow.solve()
+            if found.missing == 0, found.moves == problem.movesMin { return found }
+        }
+        return complete(empty, preferring: owned)
+    }
 
     /// - Parameter vnodes: the counts that members must reach, when they are decided already.
     /// - Parameter prefers: for partition p and member m, element `p * memberCount + m`.
@@ -35,8 +60,10 @@ struct PlacementFlow {
     ) -> PlacementDraft {
         var flow = PlacementFlow(draft, preferring: prefers)
         flow.addMembers(vnodes: vnodes)
-        flow.addPartitions()
-        return flow.solve()
+        flow.addPartitions { _ in nil }
+        let completed = flow.solve()
+        invariant(completed.missing == 0, "placement: \(completed.missing) replicas found no node")
+        return completed
     }
 
     private init(_ draft: PlacementDraft, preferring prefers: [Bool]) {
@@ -81,19 +108,21 @@ struct PlacementFlow {
 
     /// Partitions are added in a mixed order. Their arcs are tried in this order, and replicas
     /// that have to go are taken from those that come last: not all from one stretch of the ring.
-    private mutating func addPartitions() {
+    ///
+    /// - Parameter candidates: the members that a partition may go to; nil for all.
+    private mutating func addPartitions(candidates: (Int) -> [Int]?) {
+        let all = Array(0..<draft.problem.memberCount)
         var random = SeededRandom(seed: UInt64(draft.problem.partitionCount))
         for partition in (0..<draft.problem.partitionCount).shuffled(using: &random) {
             let missing = draft.problem.replicaCount - draft.replicas[partition].count
             guard missing > 0 else { continue }
             let node = newNode()
             network.addArc(from: Self.source, to: node, capacity: missing)
+            let members = candidates(partition) ?? all
             if zonesMatter {
-                addZones(of: partition, at: node)
+                addZones(of: partition, members, at: node)
             } else {
-                for member in 0..<draft.problem.memberCount {
-                    addPair(partition, member, from: node)
-                }
+                for member in members { addPair(partition, member, from: node) }
             }
         }
     }
@@ -104,7 +133,7 @@ struct PlacementFlow {
         return draft.problem.zoneCount > 1 && !areSingle
     }
 
-    private mutating func addZones(of partition: Int, at node: Int) {
+    private mutating func addZones(of partition: Int, _ members: [Int], at node: Int) {
         let spare = newNode()
         network.addArc(from: node, to: spare, capacity: draft.extrasLeft(partition))
         for zone in 0..<draft.problem.zoneCount {
@@ -116,7 +145,7 @@ struct PlacementFlow {
             if least > 0 { network.addArc(from: node, to: inZone, capacity: least) }
             if most > least { network.addArc(from: spare, to: inZone, capacity: most - least) }
             guard most > 0 else { continue }
-            for member in 0..<draft.problem.memberCount where shares.zones[member] == zone {
+            for member in members where shares.zones[member] == zone {
                 addPair(partition, member, from: inZone)
             }
         }
@@ -136,9 +165,7 @@ struct PlacementFlow {
     }
 
     private mutating func solve() -> PlacementDraft {
-        let missing = draft.replicas.reduce(0) { $0 + draft.problem.replicaCount - $1.count }
-        let flow = network.maximize()
-        invariant(flow == missing, "placement: \(flow) of \(missing) replicas found a node")
+        _ = network.maximize()
         var completed = draft
         for pair in pairs where network.flow(on: pair.arc) > 0 {
             completed.insert(pair.member, into: pair.partition)

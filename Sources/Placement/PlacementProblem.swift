@@ -46,18 +46,37 @@ struct PlacementProblem {
         return ownership
     }
 
+    /// The vnodes that each member has already.
+    var previousCounts: [Int] {
+        var counts = [Int](repeating: 0, count: memberCount)
+        for member in previous.joined() { counts[member] += 1 }
+        return counts
+    }
+
+    /// What members lack of their shares must come; what none lacks but had to be dropped as well,
+    /// since the sum of all vnodes is given.
+    var movesMin: Int {
+        let total = shares.partitionCount * shares.replicaCount
+        var lacking = 0
+        var keeping = 0
+        for (had, share) in zip(previousCounts, shares.vnodes) {
+            lacking += max(0, Int(share.rounded(.down)) - had)
+            keeping += min(had, Int(share.rounded(.up)))
+        }
+        return max(lacking, total - keeping)
+    }
+
     /// When the partition count has changed, a partition inherits from the one its first slot was
     /// in: at a doubling, no replica of either half has to move.
     private static func previous(
         _ partitioning: Partitioning, members: [Capacity], table: PlacementTable?
     ) -> [[Int]] {
         guard let table else { return Array(repeating: [], count: partitioning.count) }
+        let indices = Dictionary(uniqueKeysWithValues: zip(members.map(\.node), 0...))
         return partitioning.all.map { partition in
             let slot = partitioning.slots(of: partition).lowerBound
             let source = table.partitioning.partition(ofSlot: slot)
-            return table.replicas(of: source).compactMap { node in
-                members.firstIndex { $0.node == node }
-            }
+            return table.replicas(of: source).compactMap { indices[$0] }
         }
     }
 }

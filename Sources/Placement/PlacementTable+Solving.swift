@@ -44,7 +44,7 @@ extension PlacementTable {
             partitioning: Partitioning(count: partitions), n: n, members: members,
             previous: previous)
         let owned = problem.ownership
-        let complete = PlacementFlow.complete(PlacementDraft(problem), preferring: owned)
+        let complete = PlacementFlow.nearest(problem, owned: owned)
         var kept = PlacementDraft(problem)
         for partition in 0..<problem.partitionCount {
             for member in problem.previous[partition] where complete.holds(member, partition) {
