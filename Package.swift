@@ -66,6 +66,7 @@ let package = Package(
         .executable(name: "martlet", targets: ["martlet"]),
         .executable(name: "martletctl", targets: ["martletctl"]),
         .executable(name: "martlet-bench", targets: ["martlet-bench"]),
+        .executable(name: "martlet-dump", targets: ["martlet-dump"]),
         .executable(name: "martlet-sim", targets: ["martlet-sim"]),
     ],
     targets: [
@@ -149,7 +150,8 @@ let package = Package(
             [
                 "Essentials", "HashSlots", "MartletClient", "Platform", "RESP",
             ]),
-        program("martlet-sim", ["Essentials", "Placement", "Platform", "Simulator"]),
+        program("martlet-dump", ["Essentials", "Hashing", "MartletClient", "Platform"]),
+        program("martlet-sim", ["Essentials", "Membership", "Placement", "Platform", "Simulator"]),
 
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),

@@ -1,3 +1,4 @@
+public import Membership
 public import Placement
 
 /// What the admin port asks of the node.
@@ -28,6 +29,13 @@ public protocol AdminBackend: Sendable {
     func leave(_ words: [String]) throws(AdminError) -> TransferReport
     /// Gives a member another weight, and returns once it is planned what follows from that.
     func weigh(_ word: String, weight: Int) throws(AdminError) -> TransferReport
+    func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport
+    /// Gives up a member that is lost, and plans that another one gets what it held.
+    func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport
+    /// As `transfers`, with how good the goal is: that takes longer.
+    func plan() throws(AdminError) -> TransferReport
+    /// - Parameter plan: its number; nil for the one that this node knows.
+    func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport
     /// What the node does with its backups.
     func backup() throws(AdminError) -> BackupReport
     /// Begins with it, and returns at once.

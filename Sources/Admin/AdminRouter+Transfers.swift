@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Logging
+internal import Membership
 
 /// Changes after which partitions move.
 extension AdminRouter {
@@ -19,6 +20,39 @@ extension AdminRouter {
         }
         let report = try backend.weigh(node, weight: weight)
         log.info("member weighed", ["node": .text(node), "weight": .integer(weight)])
+        return .json(report.json)
+    }
+
+    func answerZone(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
+        let body = try json(in: request.body)
+        guard let node = body["node"].map(word), let zone = body["zone"]?.string else {
+            throw .refused("the body must be {\"node\": …, \"zone\": …}")
+        }
+        let report = try backend.rezone(node, zone: zone)
+        log.info("member put into another zone", ["node": .text(node), "zone": .text(zone)])
+        return .json(report.json)
+    }
+
+    func answerReplace(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
+        let body = try json(in: request.body)
+        guard let lost = body["node"].map(word), let heir = body["by"].map(word) else {
+            throw .refused("the body must be {\"node\": …, \"by\": …}")
+        }
+        let report = try backend.replace(lost, by: heir)
+        log.warn("member replaced", ["node": .text(lost), "by": .text(heir)])
+        return .json(report.json)
+    }
+
+    func answerOrder(
+        _ order: MovePlan.Order, _ request: HTTPRequest
+    ) throws(AdminError) -> HTTPResponse {
+        var plan: UInt64?
+        if !request.body.isEmpty, let named = try json(in: request.body)["plan"] {
+            plan = UInt64(word(named))
+            guard plan != nil else { throw .refused("a plan is named by its number") }
+        }
+        let report = try backend.steer(order, plan: plan)
+        log.info("an admin has given an order to the plan", ["order": .text("\(order)")])
         return .json(report.json)
     }
 

@@ -1,6 +1,7 @@
 internal import Commands
 internal import Essentials
 public import Logging
+internal import Membership
 public import Settings
 
 /// Turns requests to the admin port into answers. Does no I/O of its own.
@@ -22,8 +23,13 @@ public import Settings
 ///     GET  /v1/transfers  `TransferReport`
 ///     POST /v1/leave      `{"nodes": [3]}`: members give up what they hold, and leave then
 ///     POST /v1/weigh      `{"node": 3, "weight": 200}` gives a member another weight
+///     POST /v1/zone       `{"node": 3, "zone": "b"}` puts a member into another zone
+///     POST /v1/replace    `{"node": 3, "by": 4}`: a member takes the place of one that is lost
+///     GET  /v1/plan       `TransferReport`, with all of `PlanReport`
+///     POST /v1/commit     begins the plan; with `{"plan": 17}` only if it has that number
+///     POST /v1/pause, /v1/resume, /v1/abort   likewise
 ///     GET  /v1/forget     `RemovalReport`: what it would mean to forget `?nodes=3,4`
-///     POST /v1/forget     `{"nodes": [3, 4]}` forgets members that are lost
+///     POST /v1/forget     `{"nodes": [3, 4]}` forgets members that are lost; /v1/remove, too
 ///     GET  /v1/recover    the same of a cluster that has lost a majority of its voters with them
 ///     POST /v1/recover    `{"nodes": [3, 4, 5]}` goes on without them
 ///     GET  /v1/backup     `BackupReport`
@@ -62,6 +68,9 @@ public struct AdminRouter: Sendable {
         ("/v1/hints", ["GET"]), ("/v1/repair", ["GET", "POST"]),
         ("/v1/keyspaces", ["GET", "PUT", "DELETE"]),
         ("/v1/transfers", ["GET"]), ("/v1/leave", ["POST"]), ("/v1/weigh", ["POST"]),
+        ("/v1/zone", ["POST"]), ("/v1/replace", ["POST"]), ("/v1/plan", ["GET"]),
+        ("/v1/commit", ["POST"]), ("/v1/pause", ["POST"]), ("/v1/resume", ["POST"]),
+        ("/v1/abort", ["POST"]), ("/v1/remove", ["GET", "POST"]),
         ("/v1/forget", ["GET", "POST"]), ("/v1/recover", ["GET", "POST"]),
         ("/v1/backup", ["GET", "POST", "DELETE"]),
         ("/v1/explain", ["GET"]), ("/v1/config", ["GET", "PUT", "POST"]),
@@ -128,7 +137,14 @@ public struct AdminRouter: Sendable {
         case "/v1/transfers": return .json(try backend.transfers().json)
         case "/v1/leave": return try answerLeave(request)
         case "/v1/weigh": return try answerWeigh(request)
-        case "/v1/forget": return try answerRemoval(.forget, request, method)
+        case "/v1/zone": return try answerZone(request)
+        case "/v1/replace": return try answerReplace(request)
+        case "/v1/plan": return .json(try backend.plan().json)
+        case "/v1/commit": return try answerOrder(.commit, request)
+        case "/v1/pause": return try answerOrder(.pause, request)
+        case "/v1/resume": return try answerOrder(.resume, request)
+        case "/v1/abort": return try answerOrder(.abort, request)
+        case "/v1/forget", "/v1/remove": return try answerRemoval(.forget, request, method)
         case "/v1/recover": return try answerRemoval(.recover, request, method)
         case "/v1/backup": return try answerBackup(request, method)
         case "/v1/explain":

@@ -19,11 +19,13 @@ public struct RepairReport: Sendable {
         case differs
         /// They were not compared yet.
         case due
+        /// One of the two is to get the partition, and the plan is paused.
+        case paused
 
         /// Whether nothing can be compared until that has changed.
         public var isInTheWay: Bool {
             switch self {
-            case .unreachable, .release, .past, .hints, .counting: true
+            case .unreachable, .release, .past, .hints, .counting, .paused: true
             case .unanswered, .differs, .due: false
             }
         }

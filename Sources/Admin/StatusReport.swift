@@ -25,11 +25,14 @@ public struct StatusReport: Sendable {
         public var firstPlaces: Int
         /// It gives up all that it holds, and is a member until then.
         public var isLeaving: Bool
+        /// It is yet to get its share.
+        public var isJoining: Bool
 
         public init(
             id: String, number: Int, clientAddress: String, peerAddress: String,
             adminAddress: String, zone: String, weight: Int, isReachable: Bool, liveness: String,
-            vnodes: Int, vnodesWanted: Int, firstPlaces: Int, isLeaving: Bool = false
+            vnodes: Int, vnodesWanted: Int, firstPlaces: Int, isLeaving: Bool = false,
+            isJoining: Bool = false
         ) {
             self.id = id
             self.number = number
@@ -44,6 +47,7 @@ public struct StatusReport: Sendable {
             self.vnodesWanted = vnodesWanted
             self.firstPlaces = firstPlaces
             self.isLeaving = isLeaving
+            self.isJoining = isJoining
         }
     }
 
@@ -111,6 +115,8 @@ public struct StatusReport: Sendable {
     public var keyspaces: Int
     /// Whether partitions go to other members.
     public var isMoving: Bool
+    /// The state of the plan by which they do: see `PlanReport`.
+    public var plan: String?
     public var shards: Int
     public var connectedClients: Int
     /// An estimate: keys of the partitions that this node holds, replicas of others' included.
@@ -129,7 +135,8 @@ public struct StatusReport: Sendable {
     public init(
         clusterID: String?, number: Int?, id: String, uptimeSeconds: Int, unreadiness: String?,
         epoch: UInt64, consensus: Consensus, partitions: Int, n: Int, r: Int, w: Int,
-        doubts: [String] = [], keyspaces: Int = 0, isMoving: Bool = false, shards: Int,
+        doubts: [String] = [], keyspaces: Int = 0, isMoving: Bool = false, plan: String? = nil,
+        shards: Int,
         connectedClients: Int, keys: Int, memoryBytes: Int, diskFreeBytes: Int, diskState: String,
         uncleanStarts: Int, members: [Member], views: [View], load: LoadReport = LoadReport()
     ) {
@@ -147,6 +154,7 @@ public struct StatusReport: Sendable {
         self.doubts = doubts
         self.keyspaces = keyspaces
         self.isMoving = isMoving
+        self.plan = plan
         self.shards = shards
         self.connectedClients = connectedClients
         self.keys = keys
@@ -165,12 +173,12 @@ public struct StatusReport: Sendable {
     ///               "connected_clients", "keys", "memory_bytes", "disk_free_bytes",
     ///               "disk_state", "unclean_starts"},
     ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "r", "w", "doubts",
-    ///                  "keyspaces", "moving"},
+    ///                  "keyspaces", "moving", "plan"},
     ///      "consensus": {"term", "leader", "voters", "learners", "voters_heard",
     ///                    "commit_index", "last_index", "log_bytes"},
     ///      "members": [{"id", "number", "client_address", "peer_address", "admin_address",
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
-    ///                   "vnodes_wanted", "first_places", "share"}],
+    ///                   "vnodes_wanted", "first_places", "share", "joining"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
     ///      "load": …}
     ///
@@ -207,6 +215,7 @@ public struct StatusReport: Sendable {
                 "doubts": .array(doubts.map(JSON.string)),
                 "keyspaces": .integer(keyspaces),
                 "moving": .bool(isMoving),
+                "plan": plan.map(JSON.string) ?? nil,
             ],
             "consensus": consensus.json,
             "members": .array(
@@ -222,6 +231,7 @@ public struct StatusReport: Sendable {
                         "reachable": .bool(member.isReachable),
                         "liveness": .string(member.liveness),
                         "leaving": .bool(member.isLeaving),
+                        "joining": .bool(member.isJoining),
                         "self": .bool(member.number == number),
                         "vnodes": .integer(member.vnodes),
                         "vnodes_wanted": .integer(member.vnodesWanted),

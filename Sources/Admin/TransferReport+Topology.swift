@@ -9,7 +9,8 @@ extension TransferReport {
         var nodes = topology.members.map { member in
             Party(
                 number: Int(member.number.rawValue), clientAddress: member.clientAddress,
-                isLeaving: member.isLeaving)
+                isLeaving: member.isLeaving,
+                isReachable: member.number == node || reachable.contains(member.number))
         }
         func count(_ members: [NodeNumber], as figure: WritableKeyPath<Party, Int>) {
             for member in members {
@@ -54,7 +55,8 @@ private struct Moves {
         self.wanted = wanted
         getting = wanted.filter { !replicas.contains($0) }
         giving = replicas.filter { !wanted.contains($0) }
-        guard let transfer = topology.transfer(of: partition) else { return }
+        guard let transfer = topology.transfer(of: partition), transfer.stage != .withdrawn
+        else { return }
         // The plan may have changed since it was begun. In the last stage the newcomer is among the
         // replicas, and the leaver still has what it is to drop.
         if transfer.stage != .serving, let newcomer = transfer.newcomer,

@@ -10,6 +10,8 @@ public struct TransferReport: Sendable {
         public var clientAddress: String
         /// It gives up all that it holds, and is a member until then.
         public var isLeaving: Bool
+        /// By the node that was asked. One that leaves has to say itself that it keeps no hints.
+        public var isReachable = true
         /// Partitions that it replicates now, and those that it is to.
         public var vnodes = 0
         public var vnodesWanted = 0
@@ -39,17 +41,19 @@ public struct TransferReport: Sendable {
     public var nodes: [Party]
     /// By number. Others wait for their turn.
     public var underWay: [Partition]
+    public var plan: PlanReport?
 
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"epoch", "moving", "left",
     ///      "nodes": [{"number", "client_address", "leaving", "vnodes", "vnodes_wanted",
-    ///                 "vnodes_to_get", "vnodes_to_give"}],
-    ///      "under_way": [{"partition", "from", "to", "stage", "waits_for": [node]}]}
+    ///                 "vnodes_to_get", "vnodes_to_give", "reachable"}],
+    ///      "under_way": [{"partition", "from", "to", "stage", "waits_for": [node]}],
+    ///      "plan": `PlanReport`, or null}
     ///
     /// `left` counts the vnodes that some node has yet to get. `from` is null where a partition
-    /// gets one more replica, `to` where it gets one less. `stage` is `announced`, `filling` or
-    /// `serving`: see `Transfer.Stage`.
+    /// gets one more replica, `to` where it gets one less. `stage` is `announced`, `filling`,
+    /// `serving` or `withdrawn`: see `Transfer.Stage`.
     public var json: JSON {
         [
             "epoch": .exact(epoch),
@@ -57,6 +61,7 @@ public struct TransferReport: Sendable {
             "left": .integer(nodes.reduce(0) { $0 + $1.vnodesToGet }),
             "nodes": .array(nodes.map(\.json)),
             "under_way": .array(underWay.map(\.json)),
+            "plan": plan?.json ?? .null,
         ]
     }
 }
@@ -71,6 +76,7 @@ extension TransferReport.Party {
             "vnodes_wanted": .integer(vnodesWanted),
             "vnodes_to_get": .integer(vnodesToGet),
             "vnodes_to_give": .integer(vnodesToGive),
+            "reachable": .bool(isReachable),
         ]
     }
 }
@@ -93,6 +99,7 @@ extension Transfer.Stage {
         case .announced: "announced"
         case .filling: "filling"
         case .serving: "serving"
+        case .withdrawn: "withdrawn"
         }
     }
 }

@@ -22,8 +22,10 @@ extension Raft {
     public func hasLeader(now: Now) -> Bool { hasLeader(now.monotonicNs) }
 
     /// Whether the node may be there: it was heard a moment ago, or would not have been heard yet.
-    public func mayBeThere(_ other: NodeNumber, now: Now) -> Bool {
-        let windowNs = max(timing.electionNsMax, 2 * timing.learnerHeartbeatNs)
+    ///
+    /// - Parameter patienceNs: a silence that means nothing, where that is longer.
+    public func mayBeThere(_ other: NodeNumber, patienceNs: UInt64 = 0, now: Now) -> Bool {
+        let windowNs = max(patienceNs, timing.electionNsMax, 2 * timing.learnerHeartbeatNs)
         if other == node || isHeard(other, within: windowNs, now.monotonicNs) { return true }
         return role == .leader && now.monotonicNs < leadingSinceNs + windowNs
     }

@@ -9,8 +9,9 @@ extension Topology {
     ///
     /// - Parameter clusterIsEmpty: no member stores anything later than `flushStamp`: then
     ///   everybody holds at once what he is to hold. Else it is planned, and moved (`movingOn`).
+    /// - Parameter isStaged: what is planned waits for a commit.
     public func applying(
-        _ change: TopologyChange, clusterIsEmpty: Bool
+        _ change: TopologyChange, clusterIsEmpty: Bool, isStaged: Bool = false
     ) throws(TopologyRefusal) -> Topology {
         var next = self
         switch change {
@@ -32,6 +33,17 @@ extension Topology {
             let index = try indexOfMember(id)
             next.members[index].description.weight = weight
             try checkDescription(next.members[index].description)
+        case .rezone(let id, let zone):
+            let index = try indexOfMember(id)
+            next.members[index].description.zone = zone
+            try checkDescription(next.members[index].description)
+        case .replace(let lost, let heir):
+            guard lost != heir, members[try indexOfMember(heir)].isStaying else {
+                throw .memberInvalid("only a member that stays can take the place of another one")
+            }
+            next.lose(members.filter { $0.id == lost }.map(\.number))
+            next.removeDeparted { _ in false }
+        case .steer(let order, let number): try next.steer(order, plan: number)
         case .setKeyspace(let prefix, let quorums):
             next.keyspaces.set(prefix, quorums)
             if let defect = next.keyspaces.defect(n: n) { throw .keyspaceInvalid(defect) }
@@ -44,10 +56,13 @@ extension Topology {
         guard next != self || !isPlanned else { return self }
         guard next.members.contains(where: \.isStaying) else { throw .lastMemberCannotLeave }
         next.epoch += 1
-        if movesVnodes(by: change) {
-            if clusterIsEmpty { next.solvePlacement() } else { try next.plan() }
+        let isAtOnce = clusterIsEmpty && movesVnodes(by: change)
+        if isAtOnce {
+            next.solvePlacement()
+        } else if movesVnodes(by: change) {
+            try next.extendPlan(by: change, after: self, isStaged: isStaged)
         }
-        next.removeDeparted { _ in clusterIsEmpty }
+        next.removeDeparted { _ in isAtOnce }
         next.noteFences(since: self)
         return next
     }
@@ -131,7 +146,7 @@ extension Topology {
         next.epoch = epoch
         next.lose(lost)
         // What was planned for the lost is for others now.
-        if goal != nil { try? next.plan() }
+        if goal != nil { try? next.aim(near: expectedPlacement) }
         next.fences = Array(repeating: epoch, count: fences.count)
         return next
     }
@@ -161,10 +176,9 @@ extension Topology {
     /// From scratch, not near the present table: nothing has to be moved in an empty cluster, and
     /// a fresh placement mixes the peers best.
     private mutating func solvePlacement() {
-        placement = .solve(
-            partitions: partitioning.count, n: n,
-            members: members.filter(\.isStaying).map(Capacity.init))
+        placement = .solve(partitions: partitioning.count, n: n, members: capacities)
         transfers = []
         goal = nil
+        plan = nil
     }
 }

@@ -3,8 +3,8 @@ internal import Placement
 
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //
-//     version (1) = 6, or 5 where nothing is moved, or 4 where all fences are the epoch besides, or
-//         3 without lost members besides, or 2 without keyspaces besides
+//     version (1) = 7, or 6 without a plan, or 5 where nothing is moved, or 4 where all fences are
+//         the epoch besides, or 3 without lost members besides, or 2 without keyspaces besides
 //     cluster id (16)
 //     epoch (8, big-endian)
 //     n (1)
@@ -19,6 +19,7 @@ internal import Placement
 //         ascending
 //         count of partitions on their way (varint), each (Transfer+Coding.swift), ascending
 //         0 (1) where nothing more is planned; else 1 (1) and who is to hold what in the end
+//     version 7: the plan (see MovePlan.swift)
 //     placement (see PlacementTable+Coding.swift), to the end
 //
 // A topology is written as the oldest version that has room for it, so that members of the releases
@@ -30,7 +31,8 @@ internal import Placement
 // older one lacks; it refuses newer ones, since it cannot know what it would ignore.
 
 extension Topology {
-    static let version: UInt8 = 6
+    static let version: UInt8 = 7
+    private static let versionWithoutPlan: UInt8 = 6
     private static let versionWithoutMoves: UInt8 = 5
     private static let versionWithoutFences: UInt8 = 4
     private static let versionWithoutLost: UInt8 = 3
@@ -51,8 +53,10 @@ extension Topology {
         let lost = members.filter(\.isLost)
         let leaving = members.filter(\.isLeaving)
         let version =
-            if isMoving || !leaving.isEmpty {
+            if plan != nil {
                 Self.version
+            } else if isMoving {
+                Self.versionWithoutPlan
             } else if !fences.allSatisfy({ $0 == epoch }) {
                 Self.versionWithoutMoves
             } else if !lost.isEmpty {
@@ -82,6 +86,7 @@ extension Topology {
             bytes.append(goal == nil ? 0 : 1)
             goal?.encode(into: &bytes)
         }
+        plan?.encode(into: &bytes)
         placement.encode(into: &bytes)
     }
 
@@ -105,12 +110,13 @@ extension Topology {
         let transfers = version >= 6 ? try Self.readTransfers(from: &reader) : []
         let hasGoal = version >= 6 ? try reader.readByte() == 1 : false
         let goal = hasGoal ? try PlacementTable(from: &reader) : nil
+        let plan = version >= 7 ? try MovePlan(from: &reader) : nil
         let placement = try PlacementTable(from: &reader)
         self.init(
             clusterID: clusterID, epoch: epoch, n: n, members: members, nextNumber: nextNumber,
             placement: placement, flushStamp: flushStamp, keyspaces: keyspaces,
             fences: runs ?? Array(repeating: epoch, count: placement.partitioning.count),
-            transfers: transfers, goal: goal)
+            transfers: transfers, goal: goal, plan: plan)
         if let defect { throw .invalid(defect) }
     }
 
@@ -172,12 +178,12 @@ extension Topology {
         guard epoch > 0, epoch < .max else { return "epoch" }
         guard (1...PlacementTable.replicasMax).contains(n) else { return "n" }
         var previous: UInt16 = 0
-        for (index, member) in members.enumerated() {
+        var ids: Set<UniqueID> = []
+        for member in members {
             guard member.number.rawValue > previous else { return "members not ascending" }
             previous = member.number.rawValue
             if let defect = member.description.defect { return defect }
-            let earlier = members[..<index]
-            guard !earlier.contains(where: { $0.id == member.id }) else { return "an id twice" }
+            guard ids.insert(member.id).inserted else { return "an id twice" }
         }
         guard nextNumber.rawValue > previous else { return "next number" }
         let replicas = min(n, members.count)
@@ -191,6 +197,7 @@ extension Topology {
     }
 
     private var transfersDefect: String? {
+        if let plan, goal == nil || plan.number > epoch { return "plan" }
         if let goal {
             guard goal.partitioning == partitioning, goal.replicaCount <= placement.replicaCount
             else { return "goal" }

@@ -1,7 +1,7 @@
 public import Essentials
 public import Placement
 
-/// Plans of who is to hold what, and the way there, partition by partition.
+/// The way to who is to hold what, partition by partition.
 extension Topology {
     /// Partitions that one node gets, or gives up, at once: enough that none waits for the log, few
     /// enough that each is done soon.
@@ -44,25 +44,8 @@ extension Topology {
         return activeMembers.filter { parties.contains($0.number) || $0.isLeaving }.map(\.number)
     }
 
-    // MARK: Plans
-
-    /// Decides who is to hold what: by the members' weights, and near to what is now.
-    mutating func plan() throws(TopologyRefusal) {
-        let capacities = members.map { member in
-            Capacity(
-                node: member.number, weight: member.isStaying ? member.weight : 0,
-                zone: member.zone)
-        }
-        guard capacities.contains(where: { $0.weight > 0 }) else { throw .lastMemberCannotLeave }
-        let previous = placement.replacing(
-            transfers.filter { $0.stage != .serving }.map { ($0.partition, row(after: $0)) })
-        goal = .solve(
-            partitions: partitioning.count, n: n, members: capacities, previous: previous)
-        placement = placement.widened(to: max(placement.replicaCount, goal?.replicaCount ?? 0))
-    }
-
     /// The replicas that the placement names once the transfer's newcomer is read.
-    private func row(after transfer: Transfer) -> [NodeNumber] {
+    func row(after transfer: Transfer) -> [NodeNumber] {
         var row = Array(placement.replicas(of: transfer.partition))
         let place = transfer.leaver.flatMap { row.firstIndex(of: $0) }
         if let place, let newcomer = transfer.newcomer {
@@ -91,10 +74,12 @@ extension Topology {
         var rows: [(PartitionID, [NodeNumber])] = []
         next.transfers = transfers.compactMap { next.goOn($0, progress, &rows) }
         if !rows.isEmpty { next.placement = placement.replacing(rows) }
-        next.beginTransfers()
-        next.finishPlan()
-        // What others have missed, and only this one tells them, goes first.
-        next.removeDeparted { progress($0.number).map { !$0.keepsHints } ?? false }
+        if plan?.state ?? .running == .running {
+            next.beginTransfers()
+            next.finishPlan()
+            // What others have missed, and only this one tells them, goes first.
+            next.removeDeparted { progress($0.number).map { !$0.keepsHints } ?? false }
+        }
         var same = next
         same.epoch = epoch
         guard same != self else { return nil }
@@ -117,7 +102,7 @@ extension Topology {
             }
         }
         // Nobody gives up what only he has.
-        if transfer.stage != .serving,
+        if transfer.isCopying,
             !row(after: transfer).contains(where: { standing(of: $0) == .member })
         {
             return nil
@@ -130,6 +115,11 @@ extension Topology {
         var next = transfer
         next.since = epoch
         switch transfer.stage {
+        case .announced where isUnwanted(transfer), .filling where isUnwanted(transfer):
+            next.stage = .withdrawn
+        case .withdrawn: return nil
+        case .announced where plan?.state == .paused, .filling where plan?.state == .paused:
+            return transfer
         case .announced: next.stage = .filling
         case .filling:
             // What only somebody has that is lost for good nobody can look for.
@@ -151,6 +141,15 @@ extension Topology {
             return nil
         }
         return next
+    }
+
+    /// Whether the plan has changed since it began, and would have to undo it.
+    private func isUnwanted(_ transfer: Transfer) -> Bool {
+        guard plan?.state == .running, let wanted = goal?.replicas(of: transfer.partition) else {
+            return false
+        }
+        return transfer.newcomer.map { !wanted.contains($0) } ?? false
+            || transfer.leaver.map { wanted.contains($0) } ?? false
     }
 
     /// A replica is lost for good: the leaver, which has been written to as well, stays.
@@ -211,5 +210,6 @@ extension Topology {
         else { return }
         placement = goal
         self.goal = nil
+        plan = nil
     }
 }

@@ -34,6 +34,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var transfers: [Transfer] = []
     /// Who is to hold what in the end; nil where that is who holds it.
     public internal(set) var goal: PlacementTable?
+    /// Nil without a goal, and for one that an earlier release has set: that is carried out.
+    public internal(set) var plan: MovePlan?
 
     /// The topology of a new cluster of one.
     ///

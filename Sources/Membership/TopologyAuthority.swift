@@ -42,7 +42,7 @@ public struct TopologyAuthority: Sendable {
         case preparing(
             Proposal, Preparation, outcome: Topology, waiting: [NodeNumber], deadlineNs: UInt64)
         /// Members of `waiting` have not told yet that they know how partitions are moved.
-        case consulting(Proposal, waiting: [NodeNumber], deadlineNs: UInt64)
+        case consulting(Proposal, outcome: Topology, waiting: [NodeNumber], deadlineNs: UInt64)
         /// The log has not committed it yet. Nobody has asked for the next step of a plan.
         case committing(Proposal?, outcome: Topology)
         case flushing(Proposal, deadlineNs: UInt64)
@@ -52,6 +52,12 @@ public struct TopologyAuthority: Sendable {
     public private(set) var topology: Topology
     /// How far ahead stamps may be, in ms: a flush's, too.
     public var driftMsMax: UInt64 = 60_000
+    /// How long a plan waits for more changes before it begins; nil: until an admin commits it.
+    public var settleNs: UInt64? = 0
+    /// Members that have not been heard of late. Plans are made without their word.
+    public var absent: Set<NodeNumber> = []
+    /// The plan that waits, and since when this node knows of it.
+    private var settling: (plan: UInt64, sinceNs: UInt64)?
     private let node: NodeNumber
     private let timing: TopologyTiming
     private var work = Work.idle
@@ -93,7 +99,7 @@ public struct TopologyAuthority: Sendable {
         switch work {
         case .idle, .committing: return resend
         case .preparing(_, _, _, _, let deadlineNs), .flushing(_, let deadlineNs),
-            .consulting(_, _, let deadlineNs):
+            .consulting(_, _, _, let deadlineNs):
             return min(resend ?? .max, deadlineNs)
         }
     }
@@ -109,7 +115,7 @@ public struct TopologyAuthority: Sendable {
             notePrepared(node, preparation, isEmpty: isEmpty, now: now, into: &effects)
         case .progressed(let node, let told):
             if progress.updateValue(told, forKey: node) != told { mayMoveOn = true }
-            noteConsulted(node, into: &effects)
+            noteConsulted(node)
         case .adopted(let node, let epoch):
             if epoch == topology.epoch { behind.removeAll { $0 == node } }
         case .committed(let newest): noteCommitted(newest, now: now, into: &effects)
@@ -123,6 +129,7 @@ public struct TopologyAuthority: Sendable {
         }
         if case .ticked = event {
             resendIfDue(now: now, into: &effects)
+            commitIfSettled(now: now, into: &effects)
             moveOn(into: &effects)
         }
     }
@@ -139,31 +146,48 @@ public struct TopologyAuthority: Sendable {
         if let next = topology.movingOn({ progress[$0] }) { append(next, nil, into: &effects) }
     }
 
-    /// The cluster holds data: the change is planned, once all members are known to understand
-    /// plans. Those of earlier releases do not answer.
+    /// Nodes that are started together make one plan, so that nothing moves twice.
+    private mutating func commitIfSettled(now: Now, into effects: inout [AuthorityEffect]) {
+        guard case .idle = work, let settleNs, let plan = topology.plan, plan.state == .staged
+        else { return }
+        if settling?.plan != plan.number { settling = (plan.number, now.monotonicNs) }
+        guard let settling, now.monotonicNs >= settling.sinceNs + settleNs,
+            let next = try? planned(.steer(.commit, plan: plan.number))
+        else { return }
+        append(next, nil, into: &effects)
+    }
+
+    private func planned(_ change: TopologyChange) throws(TopologyRefusal) -> Topology {
+        try topology.applying(change, clusterIsEmpty: false, isStaged: settleNs != 0)
+    }
+
+    /// The cluster holds data: the change is planned, once all members that are there are known to
+    /// understand plans. Those of earlier releases do not answer.
     private mutating func consult(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
         holdsData = true
-        let nodes = members(besides: proposal.change)
-        work = .consulting(
-            proposal, waiting: nodes, deadlineNs: now.monotonicNs + timing.prepareNs)
-        resendAtNs = now.monotonicNs + timing.resendNs
-        for node in nodes { effects.append(.inquire(node)) }
-    }
-
-    private mutating func noteConsulted(_ node: NodeNumber, into effects: inout [AuthorityEffect]) {
-        guard case .consulting(let proposal, var waiting, let deadlineNs) = work else { return }
-        waiting.removeAll { $0 == node }
-        work = .consulting(proposal, waiting: waiting, deadlineNs: deadlineNs)
-        guard waiting.isEmpty else { return }
+        work = .idle
         do {
-            let outcome = try topology.applying(proposal.change, clusterIsEmpty: false)
-            append(outcome, proposal, into: &effects)
+            let outcome = try planned(proposal.change)
+            guard outcome != topology else { return effects.append(.accept(proposal.id, topology)) }
+            let nodes = members(besides: proposal.change)
+            work = .consulting(
+                proposal, outcome: outcome, waiting: nodes,
+                deadlineNs: now.monotonicNs + timing.prepareNs)
+            resendAtNs = now.monotonicNs + timing.resendNs
+            for node in nodes { effects.append(.inquire(node)) }
         } catch {
-            work = .idle
             effects.append(.refuse(proposal.id, reason: error.description))
         }
+    }
+
+    private mutating func noteConsulted(_ node: NodeNumber) {
+        guard case .consulting(let proposal, let outcome, let waiting, let deadlineNs) = work
+        else { return }
+        work = .consulting(
+            proposal, outcome: outcome, waiting: waiting.filter { $0 != node },
+            deadlineNs: deadlineNs)
     }
 
     /// Those that are given up cannot be asked; what they alone know is given up with them.
@@ -178,10 +202,7 @@ public struct TopologyAuthority: Sendable {
         // Who hears no answer proposes again.
         guard !isKnown(proposal.id) else { return }
         // Nor is a node to wait that was let in and does not know: the others may wait for it.
-        if case .join = proposal.change,
-            let outcome = try? topology.applying(proposal.change, clusterIsEmpty: true),
-            outcome == topology
-        {
+        if case .join(let joiner) = proposal.change, topology.member(id: joiner.id) != nil {
             effects.append(.accept(proposal.id, topology))
             return
         }
@@ -197,7 +218,7 @@ public struct TopologyAuthority: Sendable {
         switch work {
         case .idle: break
         case .preparing(let proposal, _, _, _, _), .flushing(let proposal, _),
-            .consulting(let proposal, _, _):
+            .consulting(let proposal, _, _, _):
             if proposal.id == id { return true }
         case .committing(let proposal, _): if proposal?.id == id { return true }
         }
@@ -207,17 +228,16 @@ public struct TopologyAuthority: Sendable {
     private mutating func start(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
+        if topology.movesVnodes(by: proposal.change), holdsData || topology.isMoving {
+            return consult(proposal, now: now, into: &effects)
+        }
         do {
             let change = try checked(proposal.change, now: now)
             let outcome = try topology.applying(change, clusterIsEmpty: true)
             if outcome == topology {
                 answerUnchanged(proposal, now: now, into: &effects)
             } else if topology.movesVnodes(by: proposal.change) {
-                if holdsData || topology.isMoving {
-                    consult(proposal, now: now, into: &effects)
-                } else {
-                    prepare(proposal, outcome: outcome, now: now, into: &effects)
-                }
+                prepare(proposal, outcome: outcome, now: now, into: &effects)
             } else {
                 append(outcome, proposal, into: &effects)
             }
@@ -371,7 +391,7 @@ public struct TopologyAuthority: Sendable {
         case .idle: break
         case .preparing(let proposal, let preparation, _, _, _):
             refuse(proposal, preparation, reason: reason, isFinal: false, into: &effects)
-        case .consulting(let proposal, _, _):
+        case .consulting(let proposal, _, _, _):
             effects.append(.refuse(proposal.id, reason: reason, isFinal: false))
         case .committing:
             // Members go on holding writes: the next leader may commit it.
@@ -403,7 +423,7 @@ public struct TopologyAuthority: Sendable {
         if case .preparing(_, let preparation, _, let waiting, _) = work {
             for node in waiting { effects.append(.prepare(node, preparation)) }
         }
-        if case .consulting(_, let waiting, _) = work {
+        if case .consulting(_, _, let waiting, _) = work {
             for node in waiting { effects.append(.inquire(node)) }
         }
     }
@@ -418,12 +438,14 @@ public struct TopologyAuthority: Sendable {
                 + "all members"
                 + (proposal.change.forgotten.isEmpty ? "" : ", but for those that it forgets")
             refuse(proposal, preparation, reason: reason, into: &effects)
-        case .consulting(let proposal, let waiting, let deadline):
+        case .consulting(let proposal, let outcome, let asked, let deadline):
+            let waiting = asked.filter { !absent.contains($0) }
+            guard !waiting.isEmpty else { return append(outcome, proposal, into: &effects) }
             guard now.monotonicNs >= deadline else { break }
             work = .idle
             let reason =
                 "\(Self.list(waiting)) did not tell whether partitions can be moved there: each "
-                + "member has to run, by a release that knows how"
+                + "member has to run a release that knows how"
             effects.append(.refuse(proposal.id, reason: reason))
         case .flushing(let proposal, let deadline):
             if behind.isEmpty {

@@ -13,6 +13,9 @@ internal import Placement
 //     6 set keyspace     prefix (varint size and bytes), policy (see Keyspaces+Coding.swift)
 //     7 unset keyspace   prefix
 //     8 forget           count (varint), ids (16 each)
+//     9 rezone           id (16), zone (varint size and UTF-8)
+//     10 replace         id of the lost member (16), id of the other one (16)
+//     11 steer           order (1), plan (varint)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -26,6 +29,9 @@ extension TopologyChange {
         case setKeyspace = 6
         case unsetKeyspace = 7
         case forget = 8
+        case rezone = 9
+        case replace = 10
+        case steer = 11
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -55,6 +61,17 @@ extension TopologyChange {
         case .unsetKeyspace(let prefix):
             bytes.append(Kind.unsetKeyspace.rawValue)
             bytes.appendSized(prefix)
+        case .rezone(let id, let zone):
+            bytes.append(Kind.rezone.rawValue)
+            id.encode(into: &bytes)
+            bytes.appendSized(zone)
+        case .replace(let lost, let heir):
+            bytes.append(Kind.replace.rawValue)
+            lost.encode(into: &bytes)
+            heir.encode(into: &bytes)
+        case .steer(let order, let plan):
+            bytes += [Kind.steer.rawValue, order.rawValue]
+            bytes.appendVarint(plan)
         case .forget(let ids):
             bytes.append(Kind.forget.rawValue)
             bytes.appendVarint(UInt64(ids.count))
@@ -85,6 +102,15 @@ extension TopologyChange {
             self = .setKeyspace(prefix: prefix, try Quorums(from: &reader))
         case .unsetKeyspace:
             self = .unsetKeyspace(prefix: try reader.readSized(max: Keyspace.prefixSizeMax))
+        case .rezone:
+            let id = try UniqueID(from: &reader)
+            self = .rezone(id, zone: try reader.readSizedString(max: MemberDescription.zoneSizeMax))
+        case .replace: self = .replace(try UniqueID(from: &reader), by: try UniqueID(from: &reader))
+        case .steer:
+            guard let order = MovePlan.Order(rawValue: try reader.readByte()) else {
+                throw .invalid("order")
+            }
+            self = .steer(order, plan: try reader.readVarint())
         case .forget:
             var ids: [UniqueID] = []
             for _ in 0..<(try reader.readCount(max: Self.forgottenMax)) {

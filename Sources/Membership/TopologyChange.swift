@@ -15,6 +15,11 @@ public enum TopologyChange: Hashable, Sendable {
     /// what is no member (any more) is passed over.
     case forget([UniqueID])
     case weigh(UniqueID, weight: Int)
+    case rezone(UniqueID, zone: String)
+    /// Forgets a member, and gives what it held to another one, as far as weights and zones allow.
+    case replace(UniqueID, by: UniqueID)
+    /// For the plan with this number, and no other.
+    case steer(MovePlan.Order, plan: UInt64)
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
     case setKeyspace(prefix: [UInt8], Quorums)
     /// Without such a keyspace, nothing changes.
@@ -24,8 +29,9 @@ public enum TopologyChange: Hashable, Sendable {
     public static let forgottenMax = 64
 
     /// Whom this change gives up: they cannot be asked.
-    var forgotten: [UniqueID] {
-        if case .forget(let ids) = self { ids } else { [] }
+    public var forgotten: [UniqueID] {
+        if case .replace(let id, _) = self { return [id] }
+        return if case .forget(let ids) = self { ids } else { [] }
     }
 }
 
@@ -33,12 +39,12 @@ extension Topology {
     /// Whether vnodes move.
     public func movesVnodes(by change: TopologyChange) -> Bool {
         switch change {
-        case .join, .leave, .weigh: true
-        case .forget(let ids):
+        case .join, .leave, .weigh, .rezone: true
+        case .forget, .replace:
             holders.contains { number in
-                member(number).map { ids.contains($0.id) } ?? false
+                member(number).map { change.forgotten.contains($0.id) } ?? false
             }
-        case .updateAddresses, .flush, .setKeyspace, .unsetKeyspace: false
+        case .updateAddresses, .flush, .setKeyspace, .unsetKeyspace, .steer: false
         }
     }
 }
@@ -54,6 +60,11 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     case keyspaceInvalid(String)
     /// Of who wants a flush.
     case clockWrong
+    case noPlan
+    case planChanged(from: UInt64, to: UInt64)
+    case planStaged
+    case planPaused
+    case planAborted
 
     public var description: String {
         switch self {
@@ -64,6 +75,12 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
                 + "try again"
         case .lastMemberCannotLeave: "the only member cannot leave: somebody has to hold the data"
         case .tooManyMembers(let max): "the cluster has \(max) members, the most there can be"
+        case .noPlan: "there is no plan: all members hold what they are to hold"
+        case .planChanged(let from, let to):
+            "the plan is number \(to), not \(from): see what it is now by 'martletctl plan'"
+        case .planStaged: "the plan has not begun: 'martletctl commit' begins it"
+        case .planPaused: "the plan is paused: 'martletctl resume' goes on with it"
+        case .planAborted: "the plan was aborted"
         case .numbersUsedUp: "the cluster has given out all its node numbers"
         }
     }

@@ -37,6 +37,8 @@ public struct TopologyStep: Hashable, Sendable {
             case same
             case none
             case table(PlacementTable)
+            /// How it differs from the placement after this step.
+            case near(Placement)
         }
 
         /// Those that are at another stage, or begin.
@@ -44,6 +46,8 @@ public struct TopologyStep: Hashable, Sendable {
         /// Those that are over. Ascending.
         var ended: [PartitionID] = []
         var goal = Goal.same
+        /// Nil where it is the same, or goes with the goal.
+        var plan: MovePlan?
     }
 
     fileprivate init(
@@ -78,7 +82,14 @@ public struct TopologyStep: Hashable, Sendable {
         Moves(
             changed: later.transfers.filter { earlier.transfer(of: $0.partition) != $0 },
             ended: earlier.transfers.map(\.partition).filter { later.transfer(of: $0) == nil },
-            goal: later.goal == earlier.goal ? .same : later.goal.map { .table($0) } ?? .none)
+            goal: goal(from: earlier, to: later),
+            plan: later.plan == earlier.plan ? nil : later.plan)
+    }
+
+    private static func goal(from earlier: Topology, to later: Topology) -> Moves.Goal {
+        guard later.goal != earlier.goal else { return .same }
+        guard let goal = later.goal else { return .none }
+        return later.plan == nil ? .table(goal) : .near(placement(from: later.placement, to: goal))
     }
 
     private static func placement(
@@ -116,17 +127,8 @@ extension Topology {
             }
         }
         if let keyspaces = step.keyspaces { next.keyspaces = keyspaces }
-        switch step.placement {
-        case .same: break
-        case .whole(let table): next.placement = table
-        case .rows(let rows):
-            let isValid = rows.allSatisfy {
-                $0.partition.index < partitioning.count
-                    && $0.replicas.count <= placement.replicaCount
-            }
-            guard isValid else { return nil }
-            next.placement = placement.replacing(rows.map { ($0.partition, $0.replicas) })
-        }
+        guard let table = step.placement.applied(to: placement) else { return nil }
+        next.placement = table
         next.applyMoves(step.moves)
         next.noteFences(since: self)
         return next.defect == nil ? next : nil
@@ -138,16 +140,34 @@ extension Topology {
         transfers = (transfers + moves.changed).sorted { $0.partition < $1.partition }
         switch moves.goal {
         case .same: break
-        case .none: goal = nil
+        case .none: (goal, plan) = (nil, nil)
         case .table(let table): goal = table
+        // A plan without a goal is a defect.
+        case .near(let difference): goal = difference.applied(to: placement)
+        }
+        if let next = moves.plan { plan = next }
+    }
+}
+
+extension TopologyStep.Placement {
+    /// Nil where it does not fit.
+    fileprivate func applied(to table: PlacementTable) -> PlacementTable? {
+        switch self {
+        case .same: return table
+        case .whole(let whole): return whole
+        case .rows(let rows):
+            let isValid = rows.allSatisfy {
+                table.partitioning.contains($0.partition) && $0.replicas.count <= table.replicaCount
+            }
+            return isValid ? table.replacing(rows.map { ($0.partition, $0.replicas) }) : nil
         }
     }
 }
 
 // The format of a step. On disk and on the wire, as a command of the log. Never reorder or reuse.
 //
-//     version (1) = 0x82, or 0x81 where nothing about moves is different, and no member leaves: a
-//         topology that stands there whole begins with less than 0x80
+//     version (1) = 0x83, or 0x82 where the plan is the same, or 0x81 where nothing about moves is
+//         different, and no member leaves: a topology that stands there whole begins below 0x80
 //     epoch that it goes on from, its own, next number, flush stamp (4 varints)
 //     members that are new or different: count (varint), then each, and (1) 1 where it is lost, and
 //         2 more where it leaves
@@ -160,10 +180,13 @@ extension Topology {
 //     version 0x82: partitions on their way that are new or at another stage: count (varint), then
 //             each (see Transfer+Coding.swift)
 //         partitions that have come to the end of their way: count (varint), their numbers (varint)
-//         plan: 0 (1) when it is the same, 1 (1) when there is none, or 2 (1), then the whole table
+//         goal: 0 (1) when it is the same, 1 (1) when there is none, or 2 (1), then the whole table
+//             or, under a plan, 3 (1), then how it differs from the placement, written as that is
+//     version 0x83: the plan (see MovePlan.swift)
 
 extension TopologyStep {
-    private static let version: UInt8 = 0x82
+    private static let version: UInt8 = 0x83
+    private static let versionWithoutPlan: UInt8 = 0x82
     private static let versionWithoutMoves: UInt8 = 0x81
 
     /// Whether a command of the log is a step, and not a whole topology.
@@ -171,7 +194,8 @@ extension TopologyStep {
 
     public func encode(into bytes: inout [UInt8]) {
         let isAboutMoves = moves != Moves() || changed.contains(where: \.isLeaving)
-        bytes.append(isAboutMoves ? Self.version : Self.versionWithoutMoves)
+        let oldest = isAboutMoves ? Self.versionWithoutPlan : Self.versionWithoutMoves
+        bytes.append(moves.plan == nil ? oldest : Self.version)
         for number in [base, epoch, UInt64(nextNumber.rawValue), flushStamp] {
             bytes.appendVarint(number)
         }
@@ -184,28 +208,14 @@ extension TopologyStep {
         for number in removed { bytes.appendBigEndian(number.rawValue) }
         bytes.append(keyspaces == nil ? 0 : 1)
         keyspaces?.encode(into: &bytes)
-        switch placement {
-        case .same: bytes.append(0)
-        case .whole(let table):
-            bytes.append(1)
-            table.encode(into: &bytes)
-        case .rows(let rows):
-            bytes.append(2)
-            let width = rows.reduce(0) { max($0, $1.replicas.count) }
-            bytes.append(UInt8(width))
-            bytes.appendVarint(UInt64(rows.count))
-            for row in rows {
-                bytes.appendVarint(UInt64(row.partition.rawValue))
-                for node in row.replicas { bytes.appendBigEndian(node.rawValue) }
-                for _ in row.replicas.count..<width { bytes.appendBigEndian(UInt16(0)) }
-            }
-        }
+        placement.encode(into: &bytes)
         if isAboutMoves { moves.encode(into: &bytes) }
+        moves.plan?.encode(into: &bytes)
     }
 
     public init(from reader: inout ByteReader) throws(DecodingError) {
         let version = try reader.readByte()
-        guard version == Self.version || version == Self.versionWithoutMoves else {
+        guard Self.versionWithoutMoves...Self.version ~= version else {
             throw .unknownVersion(version)
         }
         let base = try reader.readVarint()
@@ -230,10 +240,11 @@ extension TopologyStep {
             flushStamp: flushStamp, changed: changed, removed: removed,
             keyspaces: try reader.readByte() == 0 ? nil : try Keyspaces(from: &reader),
             placement: try Self.readPlacement(from: &reader),
-            moves: version == Self.version ? try Moves(from: &reader) : Moves())
+            moves: version >= Self.versionWithoutPlan ? try Moves(from: &reader) : Moves())
+        if version == Self.version { moves.plan = try MovePlan(from: &reader) }
     }
 
-    private static func readPlacement(
+    fileprivate static func readPlacement(
         from reader: inout ByteReader
     ) throws(DecodingError) -> Placement {
         switch try reader.readByte() {
@@ -272,6 +283,27 @@ extension TopologyStep {
     }
 }
 
+extension TopologyStep.Placement {
+    fileprivate func encode(into bytes: inout [UInt8]) {
+        switch self {
+        case .same: bytes.append(0)
+        case .whole(let table):
+            bytes.append(1)
+            table.encode(into: &bytes)
+        case .rows(let rows):
+            bytes.append(2)
+            let width = rows.reduce(0) { max($0, $1.replicas.count) }
+            bytes.append(UInt8(width))
+            bytes.appendVarint(UInt64(rows.count))
+            for row in rows {
+                bytes.appendVarint(UInt64(row.partition.rawValue))
+                for node in row.replicas { bytes.appendBigEndian(node.rawValue) }
+                for _ in row.replicas.count..<width { bytes.appendBigEndian(UInt16(0)) }
+            }
+        }
+    }
+}
+
 extension TopologyStep.Moves {
     fileprivate func encode(into bytes: inout [UInt8]) {
         bytes.appendVarint(UInt64(changed.count))
@@ -281,6 +313,9 @@ extension TopologyStep.Moves {
         switch goal {
         case .same: bytes.append(0)
         case .none: bytes.append(1)
+        case .near(let difference):
+            bytes.append(3)
+            difference.encode(into: &bytes)
         case .table(let table):
             bytes.append(2)
             table.encode(into: &bytes)
@@ -300,7 +335,8 @@ extension TopologyStep.Moves {
         case 0: goal = .same
         case 1: goal = .none
         case 2: goal = .table(try PlacementTable(from: &reader))
-        case let kind: throw .invalid("plan \(kind)")
+        case 3: goal = .near(try TopologyStep.readPlacement(from: &reader))
+        case let kind: throw .invalid("goal \(kind)")
         }
     }
 }

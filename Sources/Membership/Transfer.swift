@@ -19,6 +19,9 @@ public struct Transfer: Hashable, Sendable {
         /// Both are written to, and the replicas to come are read. When that is so everywhere, the
         /// leaver drops what it has.
         case serving = 3
+        /// Instead of that, where the plan has changed: both are written to, and the replicas of
+        /// before are read. When everybody knows, the newcomer drops what it has.
+        case withdrawn = 4
     }
 
     public let partition: PartitionID
@@ -40,6 +43,9 @@ public struct Transfer: Hashable, Sendable {
         self.stage = stage
         self.since = since
     }
+
+    /// Whether others are yet to be read; else the companion is about to drop what it has.
+    public var isCopying: Bool { stage == .announced || stage == .filling }
 
     /// Who holds the keys besides those whom the placement names.
     public var companion: NodeNumber? { stage == .serving ? leaver : newcomer }

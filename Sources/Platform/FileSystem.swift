@@ -111,16 +111,22 @@ public enum FileSystem {
 
     private static func write(_ bytes: [UInt8], to path: String) throws(PlatformError) {
         let file = try OpenFile(path, O_WRONLY | O_CREAT | O_TRUNC)
+        try write(bytes, to: file.descriptor, named: path)
+        try file.synchronize()
+    }
+
+    static func write(_ bytes: [UInt8], to descriptor: Int32, named path: String)
+        throws(PlatformError)
+    {
         var written = 0
         while written < bytes.count {
             let count = unsafe bytes.withUnsafeBytes { buffer in
                 let rest = unsafe buffer.baseAddress?.advanced(by: written)
-                return unsafe Glibc.write(file.descriptor, rest, bytes.count - written)
+                return unsafe Glibc.write(descriptor, rest, bytes.count - written)
             }
             if count < 0, errno != EINTR { throw .last(operation: "writing", subject: path) }
             written += max(count, 0)
         }
-        try file.synchronize()
     }
 
     /// Makes a file's content, or a directory's names, durable. After a failure the system may

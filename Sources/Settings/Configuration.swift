@@ -31,6 +31,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var partitions = 0
     public internal(set) var shards: Int?
     public internal(set) var rebalance = RebalanceMode.auto
+    public internal(set) var rebalanceSettleMs = 0
     public internal(set) var isClusterMode = false
     public internal(set) var probePeriodMs = 0
 

@@ -82,9 +82,19 @@ extension Setting {
             agreement: .same,
             "whether partitions move when the members change",
             """
-            auto: the placement follows the members. manual: it changes only when an admin commits a
-            plan. Without effect so far: partitions move as soon as members join, leave, are
-            forgotten or weighed, under either.
+            Members that join, leave, are removed, weighed or put into another zone make a plan.
+            auto: it begins by itself, after 'rebalance-settle-ms'. manual: it waits for `martletctl
+            commit`. What counts is the setting of the member that leads: give it to all. A cluster
+            that holds no data needs no plan.
+            """),
+        Setting(
+            .cluster, "rebalance-settle-ms", \.rebalanceSettleMs, Count(0...3_600_000),
+            default: "3000", isChangeable: true, agreement: .same,
+            "how long a plan waits for further changes",
+            """
+            With 'rebalance auto' partitions begin to move when the members have not changed for so
+            long. Nodes that are started within that time of each other make one plan, and nothing
+            is moved twice.
             """),
         Setting(
             .cluster, "probe-period-ms", \.probePeriodMs, Count(200...10_000), default: "500",

@@ -20,6 +20,10 @@ internal import Simulator
             try command.run()
             return .done
         }
+        if arguments.first == "moves" {
+            try MovesCommand(arguments.dropFirst()).run()
+            return .done
+        }
         let options = try Options(arguments)
         if options.wantsHelp || options.wantsVersion {
             let version = "martlet-sim \(Release.version)\n"

@@ -30,6 +30,7 @@ struct Options: Sendable, Equatable {
         Usage: martlet-sim [OPTION]...
                martlet-sim detector [--nodes N,...] [--loss PERCENT] [--json]
                martlet-sim healing [--nodes N,...] [--partitions Q,...] [--json]
+               martlet-sim moves [--nodes N] [--partitions Q] [--json]
 
         Runs whole clusters of Martlet's engine in one process, in virtual time, and lets
         everything go wrong: networks, disks, clocks, processes. Each run is drawn from one seed,
@@ -60,6 +61,10 @@ struct Options: Sendable, Equatable {
         'healing' measures replicas that compare what they hold: what that costs, and how soon a key
         is found that some have missed, for each number of nodes (default 5,50,200; 1000 take
         minutes) and of partitions (default 1024).
+
+        'moves' measures plans (default: 1000 nodes, 16384 partitions): the time to make them,
+        what they move, and what they write to the members' log. No data is copied: a node is
+        taken to get one vnode a second.
 
         Exit status: 0 every rule was kept (or, with --bugs, every bug was found), 1 not so,
         2 wrong usage.

@@ -17,8 +17,9 @@ struct Command: Sendable {
 
     /// In the order of the help.
     static let all: [Command] = [
-        status, ring, hints, repair, explain, keyspace, transfers, leave, weigh, forget, recover,
-        backup, autoscale, config, metrics, placement, version, help,
+        status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
+        transfers, leave, weigh, zone, replace, forget, remove, recover, backup, autoscale, config,
+        metrics, placement, version, help,
     ]
 
     var help: String { "Usage: martletctl [OPTION]... \(synopsis)\n\n\(details)\n" }
@@ -27,7 +28,7 @@ struct Command: Sendable {
     func onlyLooks(_ words: [String]) -> Bool {
         switch name {
         case "repair": words.first != "now"
-        case "status", "ring", "hints", "explain", "transfers", "metrics": true
+        case "status", "ring", "hints", "explain", "plan", "transfers", "metrics": true
         default: false
         }
     }

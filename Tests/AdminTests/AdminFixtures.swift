@@ -116,6 +116,23 @@ final class FixedBackend: AdminBackend {
         return try transfers()
     }
 
+    func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport {
+        guard word == "3", zone == "b" else { throw .refused("no member") }
+        return try transfers()
+    }
+
+    func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport {
+        guard lost == "3", heir == "4" else { throw .refused("no member") }
+        return try transfers()
+    }
+
+    func plan() throws(AdminError) -> TransferReport { try transfers() }
+
+    func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport {
+        guard plan ?? 9 == 9 else { throw .refused("no such plan to \(order)") }
+        return try transfers()
+    }
+
     func hints() throws(AdminError) -> HintReport {
         try check()
         let target = HintReport.Target(

@@ -53,6 +53,7 @@ import Testing
         #expect(!report.underWay.isEmpty)
         #expect(report.underWay.allSatisfy { $0.to == 4 && $0.stage == .announced })
         #expect(report.underWay.allSatisfy { $0.waitsFor == [3] })
+        #expect(report.nodes.map(\.isReachable) == [true, true, false, true])
         // What is under way is still to be got.
         #expect(report.json["left"] == 48)
     }
@@ -85,6 +86,18 @@ import Testing
         #expect(report.nodes[3].vnodesToGet == 64)
     }
 
+    @Test func `a plan tells what it costs, and how long it will take`() throws {
+        var measures = PlanReport.Measures(isManual: false, rate: 4)
+        (measures.vnodeBytes, measures.vnodeSeconds) = (1000, 0.125)
+        let plan = try #require(PlanReport(try growing(), measures, judgesGoal: true)).json
+        #expect(plan["changes"]?.elements.map(\.string) == ["node 4 joins"])
+        let expected = [
+            "moves": 48, "bytes_left": 48_000, "bytes_least": 48_000, "bytes_per_second": 4000,
+            "seconds_left": 12, "seconds_least": 6, "zone_violations": 0,
+        ]
+        for (name, figure) in expected { #expect(plan[name]?.integer == figure, "\(name)") }
+    }
+
     // MARK: Requests
 
     private func ask(
@@ -104,13 +117,14 @@ import Testing
     @Test func `the report in JSON`() throws {
         let node: JSON = [
             "number": 4, "client_address": "x:1", "leaving": false, "vnodes": 83,
-            "vnodes_wanted": 192, "vnodes_to_get": 109, "vnodes_to_give": 0,
+            "vnodes_wanted": 192, "vnodes_to_get": 109, "vnodes_to_give": 0, "reachable": true,
         ]
         let partition: JSON = [
             "partition": 17, "from": 1, "to": 4, "stage": "filling", "waits_for": [3],
         ]
         let expected: JSON = [
             "epoch": 9, "moving": true, "left": 109, "nodes": [node], "under_way": [partition],
+            "plan": .null,
         ]
         let (status, report) = try ask("GET", "/v1/transfers")
         #expect(status == 200)
@@ -126,8 +140,13 @@ import Testing
             ("weigh", #"{"node": 3, "weight": 0}"#, "a weight is 1 to 10000"),
             ("weigh", #"{"node": 3}"#, #"the body must be {"node": …, "weight": …}"#),
             ("weigh", #"{"weight": 200}"#, #"the body must be {"node": …, "weight": …}"#),
+            ("zone", #"{"node": 3, "zone": "b"}"#, nil), ("replace", #"{"node": 3, "by": 4}"#, nil),
+            ("replace", #"{"node": 3}"#, #"the body must be {"node": …, "by": …}"#),
+            ("commit", "", nil), ("resume", #"{"plan": 9}"#, nil),
+            ("abort", #"{"plan": 8}"#, "no such plan to abort"),
+            ("pause", #"{"plan": -1}"#, "a plan is named by its number"),
         ] as [(String, String, String?)])
-    func `members are told to leave, and weighed`(
+    func `members are changed, and plans given orders`(
         change: String, body: String, refusal: String?
     ) throws {
         let (status, answer) = try ask("POST", "/v1/" + change, body)

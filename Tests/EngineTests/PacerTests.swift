@@ -42,6 +42,14 @@ private struct Foreground {
 }
 
 @Suite struct PacerTests {
+    @Test(arguments: [0, 20])
+    func `keys that were compared in vain are charged for beside clients`(commands: Int) {
+        var load = Foreground()
+        load.pass(seconds: 3, commands: commands)
+        load.pacer.noteCompared(keys: 1000)
+        #expect((load.pacer.grant(nowNs: load.nowNs + 1_000_000) > 0) == (commands == 0))
+    }
+
     @Test func `with nobody to disturb it goes at full speed`() {
         var load = Foreground()
         load.pass(seconds: 10, commands: 0)

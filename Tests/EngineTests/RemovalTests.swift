@@ -8,6 +8,20 @@ import Testing
 
 /// What is left of a cluster when members leave.
 @Suite struct RemovalTests {
+    @Test func `a voter that stays silent gives its seat to a learner`() throws {
+        var options = Cluster.Options()
+        options.nodes = 8
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 20_000)
+        let seated = try #require(cluster.governance.status(of: 1)?.voters)
+        cluster.crash(Int(seated[6].rawValue), losesPower: false)
+        cluster.wait(ms: 10_000)
+        #expect(cluster.governance.status(of: 1)?.voters == seated)
+        cluster.wait(ms: 20_000)
+        let others = (1...8).map { cluster[$0].number }.filter { $0 != seated[6] }
+        #expect(cluster.governance.status(of: 1)?.voters == others)
+    }
+
     /// An admin's script may ask all that survive. Each would begin a log of its own.
     @Test func `of two that recover the members at once, one does`() throws {
         var options = Cluster.Options()

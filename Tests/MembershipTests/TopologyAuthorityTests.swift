@@ -1,5 +1,6 @@
 import Essentials
 import Membership
+import Placement
 import Testing
 
 @Suite struct TopologyAuthorityTests {
@@ -70,6 +71,52 @@ import Testing
                     == [])
         }
         #expect(authority.topology.epoch == 3)
+    }
+
+    /// Has the change planned for a cluster that holds data, of which `silent` says nothing.
+    private func plan(
+        _ change: TopologyChange, _ authority: inout TopologyAuthority, silent: Int = 0,
+        at seconds: Double = 0
+    ) {
+        var effects = apply(.proposed(Self.id, change), to: &authority, at: seconds)
+        if let asked = preparations(in: effects).first {
+            _ = apply(.prepared(by: node(1), asked, isEmpty: false), to: &authority, at: seconds)
+        }
+        for member in authority.topology.members where member.number != node(silent) {
+            let told = AuthorityEvent.progressed(by: member.number, MoveProgress(settledEpoch: 0))
+            effects += apply(told, to: &authority, at: seconds)
+        }
+        for case .append(let next) in effects { _ = apply(.committed(next), to: &authority) }
+    }
+
+    private func tick(_ authority: inout TopologyAuthority, at seconds: Double) {
+        for case .append(let next) in apply(.ticked, to: &authority, at: seconds) {
+            _ = apply(.committed(next), to: &authority, at: seconds)
+        }
+    }
+
+    @Test(arguments: [3_000_000_000, nil] as [UInt64?])
+    func `a plan begins when the members have settled, or waits`(settleNs: UInt64?) throws {
+        var authority = deciding(try cluster(3))
+        authority.settleNs = settleNs
+        for (joiner, seconds) in [(4, 0.0), (5, 2.0)] {
+            plan(.join(description(joiner)), &authority, at: seconds)
+            tick(&authority, at: seconds)
+        }
+        tick(&authority, at: 4.9)
+        #expect(authority.topology.plan?.state == .staged && authority.topology.transfers.isEmpty)
+        tick(&authority, at: 5)
+        #expect(authority.topology.plan?.state == (settleNs == nil ? .staged : .running))
+        #expect(authority.topology.goal?.members.count == 5)
+    }
+
+    @Test func `a node joins while a member is away`() throws {
+        var authority = deciding(try cluster(3))
+        plan(.join(description(4)), &authority, silent: 3)
+        #expect(authority.topology.members.count == 3)
+        authority.absent = [node(3)]
+        tick(&authority, at: 1)
+        #expect(authority.topology.members.count == 4)
     }
 
     @Test func `attempts grow from one term to the next`() throws {
@@ -260,8 +307,8 @@ import Testing
         // Asked once more.
         #expect(apply(.ticked, to: &authority, at: 0.5).last == .inquire(node(2)))
         let reason =
-            "node 2 did not tell whether partitions can be moved there: each member has to run, "
-            + "by a release that knows how"
+            "node 2 did not tell whether partitions can be moved there: each member has to run "
+            + "a release that knows how"
         #expect(
             apply(.ticked, to: &authority, at: 2).first == .refuse(Self.id, reason: reason))
         #expect(authority.topology.epoch == 3)

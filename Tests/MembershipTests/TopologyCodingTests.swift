@@ -60,9 +60,9 @@ import Testing
 
     @Test func `a newer version is refused`() throws {
         var bytes = bytes(of: try cluster(2))
-        bytes[0] = 7
+        bytes[0] = 8
         var reader = ByteReader(bytes)
-        #expect(throws: DecodingError.unknownVersion(7)) { try Topology(from: &reader) }
+        #expect(throws: DecodingError.unknownVersion(8)) { try Topology(from: &reader) }
     }
 
     @Test func `who is lost is written down, with keyspaces and without`() throws {
@@ -122,7 +122,8 @@ import Testing
             .join(description(3, zone: "a", weight: 10)), .updateAddresses(clusterID, addresses(4)),
             .flush(stamp: 1 << 60), .leave(clusterID), .forget([clusterID, description(2).id]),
             .forget([]),
-            .weigh(clusterID, weight: 400),
+            .weigh(clusterID, weight: 400), .rezone(clusterID, zone: "b"),
+            .replace(clusterID, by: description(2).id), .steer(.abort, plan: 300),
             .setKeyspace(prefix: [0, 0xFF], quorums(r: .number(1), pw: .default)),
             .setKeyspace(prefix: [1], quorums(w: .all, dw: .quorum)),
             .unsetKeyspace(prefix: Array("cache:".utf8)),

@@ -86,7 +86,7 @@ import Testing
             #expect(Set(walk.topology.holders(of: partition)).isSuperset(of: [node(5), leaver]))
             try walk.take(try #require(walk.next()))
         }
-        #expect(seen == Transfer.Stage.allCases)
+        #expect(seen == [.announced, .filling, .serving])
         #expect(!walk.topology.holders(of: partition).contains(leaver))
     }
 
@@ -153,6 +153,85 @@ import Testing
         #expect(!topology.isMoving)
     }
 
+    // MARK: Plans
+
+    @Test func `changes make one plan, which moves nothing until it is committed`() throws {
+        var walk = Walk(try cluster(4))
+        try walk.stage(.join(description(5)))
+        let first = walk.topology.epoch
+        try walk.stage(.leave(description(1).id))
+        #expect(walk.next() == nil)
+        #expect(throws: TopologyRefusal.planChanged(from: first, to: first + 1)) {
+            try walk.stage(.steer(.commit, plan: first))
+        }
+        #expect(throws: TopologyRefusal.planStaged) { try walk.steer(.resume) }
+        #expect(walk.topology.plan?.moves == 48)
+        try walk.steer(.commit)
+        try walk.settle()
+        #expect(walk.topology.members.map(\.number) == (2...5).map(node))
+        #expect(throws: TopologyRefusal.noPlan) { try walk.steer(.commit) }
+    }
+
+    @Test(arguments: 0..<6)
+    func `a pause holds all partitions where they are, through further changes`(steps: Int) throws {
+        var walk = Walk(try cluster(3).applying(.join(description(4)), clusterIsEmpty: false))
+        try walk.take(steps: steps)
+        let placement = walk.topology.placement
+        try walk.steer(.pause)
+        try walk.stage(.join(description(5)))
+        try walk.settle()
+        #expect(walk.topology.placement == placement)
+        #expect(throws: TopologyRefusal.planPaused) { try walk.steer(.commit) }
+        try walk.steer(.resume)
+        try walk.settle()
+        #expect(!walk.topology.isMoving)
+    }
+
+    @Test(arguments: 0..<6)
+    func `an abort at any time makes the members what they were`(steps: Int) throws {
+        let before = try cluster(4)
+        var walk = Walk(before)
+        try walk.stage(.join(description(5)))
+        try walk.stage(.leave(description(1).id))
+        try walk.stage(.weigh(description(2).id, weight: 50))
+        try walk.stage(.rezone(description(3).id, zone: "b"))
+        try walk.steer(.commit)
+        try walk.take(steps: steps)
+        for _ in 0..<2 { try walk.steer(.abort) }
+        #expect(throws: TopologyRefusal.planAborted) { try walk.steer(.commit) }
+        // What has not arrived yet is not copied first.
+        try walk.settle(hasVerified: steps >= 3)
+        #expect(!walk.topology.isMoving)
+        #expect(walk.topology.members == before.members)
+    }
+
+    @Test(arguments: [3, 7])
+    func `who replaces a member gets what that held, and nothing else moves`(count: Int) throws {
+        let before = try cluster(count)
+        var walk = Walk(try before.applying(.join(description(8)), clusterIsEmpty: false))
+        try walk.settle(behind: node(2), hasVerified: false)
+        try walk.stage(.replace(description(2).id, by: description(8).id))
+        try walk.steer(.commit)
+        while let next = walk.next() {
+            try walk.take(next)
+            #expect(next.transfers.allSatisfy { $0.stage != .serving || $0.leaver == node(2) })
+        }
+        let held = walk.topology.partitions(sharedBy: node(count + 1))
+        #expect(held == before.partitions(sharedBy: node(2)))
+    }
+
+    @Test func `the rate of a plan is that since it last began to run`() throws {
+        var walk = Walk(try cluster(3).applying(.join(description(4)), clusterIsEmpty: false))
+        var meter = MoveMeter()
+        meter.note(walk.topology, nowNs: 0)
+        #expect(meter.rate(walk.topology, nowNs: 1) == nil)
+        try walk.take(steps: 3)
+        #expect(meter.rate(walk.topology, nowNs: 2_000_000_000) == 16)
+        try walk.steer(.pause)
+        meter.note(walk.topology, nowNs: 2_000_000_000)
+        #expect(meter.rate(walk.topology, nowNs: 3_000_000_000) == nil)
+    }
+
     // MARK: Members that are lost
 
     /// With so few members that it takes nobody's place, and with more.
@@ -212,7 +291,7 @@ import Testing
         #expect(reader.isAtEnd)
         // There is no such stage; from one to itself; from nobody to nobody.
         let malformed: [[UInt8]] = [
-            [5, 4, 0, 1, 0, 2, 9], [5, 1, 0, 1, 0, 1, 9], [5, 1, 0, 0, 0, 0, 9],
+            [5, 5, 0, 1, 0, 2, 9], [5, 1, 0, 1, 0, 1, 9], [5, 1, 0, 0, 0, 0, 9],
         ]
         for bytes in malformed {
             var reader = ByteReader(bytes)
@@ -242,10 +321,13 @@ private struct Admin {
     mutating func draw(_ topology: Topology, losesMembers: Bool) -> TopologyChange {
         let place = Int.random(in: 0..<topology.members.count, using: &random)
         let member = topology.members[place].id
-        switch Int.random(in: 0..<(losesMembers ? 5 : 3), using: &random) {
+        switch Int.random(in: 0..<(losesMembers ? 8 : 5), using: &random) {
         case 0: return .join(newcomer())
         case 1: return .leave(member)
         case 2: return .weigh(member, weight: drawWeight())
+        case 3: return .rezone(member, zone: "z0")
+        case 4: return .steer(.abort, plan: topology.plan?.number ?? 0)
+        case 5: return .replace(member, by: description(count).id)
         default: return .forget([member])
         }
     }
@@ -299,6 +381,14 @@ private struct Walk {
         #expect(defect == nil, "epoch \(later.epoch)")
         if !later.isMoving { replicasMin = later.placement.replicaCount }
         topology = later
+    }
+
+    mutating func stage(_ change: TopologyChange) throws {
+        try take(try topology.applying(change, clusterIsEmpty: false, isStaged: true))
+    }
+
+    mutating func steer(_ order: MovePlan.Order) throws {
+        try stage(.steer(order, plan: topology.plan?.number ?? 0))
     }
 
     /// Takes so many steps, or fewer where there are no more.

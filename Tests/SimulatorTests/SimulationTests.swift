@@ -7,8 +7,11 @@ import Testing
     private static let seeds = first(70) { $0.isUsual } + onceBroken
     /// A command that had written before a flush, and was begun anew, was denied; and a node took
     /// what a client remembered of a purged key for writes that it had forgotten; and a value that
-    /// was lifted was counted under the deadline of another.
-    private static let onceBroken: [UInt64] = [121_002_569, 121_002_873, 300_010_978, 536, 2152]
+    /// was lifted was counted under the deadline of another. The last two misled checkers, by
+    /// members that are gone.
+    private static let onceBroken: [UInt64] = [
+        121_002_569, 121_002_873, 300_010_978, 536, 2152, 906_442, 932_318,
+    ]
     /// What only other kinds of runs bring about counts, too.
     private static let otherSeeds =
         first(5) { $0 == .restores } + first(18) { $0 == .flushes } + first(20) { $0 == .pipelines }

@@ -21,10 +21,18 @@ import Testing
                   repair [now [NODE]] ...     How far replicas are known to hold the same, and what they were sent.
                   explain KEY                 Where a key lives, and what each replica has of it.
                   keyspace list|set|unset     Policies of keys by their prefixes.
+                  plan                        What is to move, and what that costs.
+                  commit [PLAN]               Begin the plan that is staged.
+                  pause [PLAN]                Stop copying partitions for now.
+                  resume [PLAN]               Go on with the plan that is paused.
+                  abort [PLAN]                Take back the changes of the plan.
                   transfers                   Partitions on their way to other members.
                   leave NODE...               Have members give up what they hold, and go.
                   weigh NODE WEIGHT           Have a member hold more or less than others.
+                  zone NODE ZONE              Put a member into another failure domain.
+                  replace DEAD NEW            Have a member take the place of a lost one.
                   forget [--plan] NODE...     Take out members that are lost for good.
+                  remove [--plan] NODE...     The same as forget.
                   recover [--plan] NODE...    Go on after the loss of most voters.
                   backup DIRECTORY ...        Copy the data of all members, while they serve.
                   autoscale THRESHOLD ...     Have nodes come and go with the load.

@@ -81,18 +81,18 @@ def measure(programs, runner, report):
 # The changes. Each returns when it began, and once members have agreed on it.
 
 
-def join(programs, martlet):
+def join(programs, martlet, joining=JOINERS):
+    count = len(ask(martlet, "/v1/transfers")["nodes"]) + joining
     first = martlet.processes[0].args
     seed = first[first.index("--peer-listen") + 1]
     start = time.monotonic()
-    joiners = [programs.launch_martlet(seed, SETTINGS) for _ in range(JOINERS)]
+    joiners = [programs.launch_martlet(seed, SETTINGS) for _ in range(joining)]
     for address, _, process in joiners:
         wait_until(process, "Martlet", lambda address=address: serves(address))
         martlet.addresses.append(address)
         martlet.processes.append(process)
         martlet.admins.append(process.admin)
     # The one that is asked how far it is may be the last to hear of them.
-    count = len(martlet.processes)
     wait_until(
         martlet.processes[0], "Martlet",
         lambda: len(ask(martlet, "/v1/transfers")["nodes"]) == count)
@@ -108,24 +108,24 @@ def leave(_, martlet):
 
 
 def weigh(_, martlet):
-    """One of those that have joined. It comes before the last change: three nodes have everything,
-    whatever they weigh."""
+    """One of those that have joined."""
     start = time.monotonic()
     order(martlet, "weigh", {"node": node_number(martlet, 2), "weight": WEIGHT})
     return start
 
 
-def lose(_, martlet):
-    """The last one is killed, and forgotten as soon as the others agree to that."""
+def lose(programs, martlet):
+    """The last one is killed, and replaced by a new node as soon as the others agree to that."""
     lost = node_number(martlet, -1)
     martlet.processes[-1].kill()
     martlet.processes[-1].wait()
     drop(martlet, -1)
+    join(programs, martlet, 1)
     deadline = time.monotonic() + FORGET_SECONDS_MAX
     while True:
         start = time.monotonic()
         try:
-            order(martlet, "forget", {"nodes": [lost]})
+            order(martlet, "replace", {"node": lost, "by": node_number(martlet, -1)})
             return start
         except StartError:
             if start > deadline:
@@ -137,7 +137,7 @@ CHANGES = {
     "two nodes join": join,
     "one leaves": leave,
     "one is given half its weight": weigh,
-    "one is killed and forgotten": lose,
+    "one is killed and replaced": lose,
 }
 
 
@@ -409,7 +409,7 @@ def show_partitions(steps, report):
     report.paragraph(
         "Vnodes are partitions, each counted for every node that has it. The least that had to move"
         " follows from who had what, and from the shares that the weights ask for. The time of one"
-        " that was killed begins when the others agree to forget it.")
+        " that was killed begins when the others agree to replace it.")
     rows = []
     for each in steps:
         a_second = each.bytes_sent / (each.seconds or MOVE_SECONDS_MAX)

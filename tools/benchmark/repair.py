@@ -211,7 +211,8 @@ def with_clients(programs, runner, martlet, missed, report):
               **figures["latency_ms"]}
     after = healthy(programs, martlet.addresses, "a", seconds, *options)
     theft.phase_ends()
-    usual = (before["p99"] + after["p99"]) / 2
+    # One bad moment of the machine is not to pass for the usual.
+    usual = min(before["p99"], after["p99"])
     ratio = during["p99"] / usual if usual else 0
     report.title("With clients", level=3)
     report.paragraph(
@@ -224,7 +225,7 @@ def with_clients(programs, runner, martlet, missed, report):
             ("before", "while replicas become equal", "after"), (before, during, after),
             theft.parts)])
     report.goal(
-        "Clients' p99 meanwhile, to the mean of before and after",
+        "Clients' p99 meanwhile, to the better of before and after",
         f"{number(ratio)} × ({number(during['p99'])} ms{steal_text(theft.parts[1])})",
         f"< {P99_RATIO_MAX} ×", equal is not None and ratio < P99_RATIO_MAX)
     return {"seconds": equal, "before": before, "during": during, "after": after}

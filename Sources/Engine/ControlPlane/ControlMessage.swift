@@ -27,9 +27,10 @@ internal import Placement
 ///     17 surveyed          varint proposal, obstacle (varint length, UTF-8), varint term, varint
 ///                          index and term of the last entry, topology
 ///     18 clock             clocks' message
-///     19 inquiry           how far is moving partitions?
+///     19 inquiry           as 21, of releases that know no `MovePlan`; read and not sent
 ///     20 progress          varint settled epoch, u8 keeps hints, varint count, verified partitions
 ///                          (varint each)
+///     21 inquiry           how far is moving partitions? Who answers can read plans
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -99,7 +100,7 @@ public enum ControlMessage: Sendable, Equatable {
         case .clock(let message):
             bytes.append(Self.clockKind)
             message.encode(into: &bytes)
-        case .inquiry: bytes.append(19)
+        case .inquiry: bytes.append(21)
         case .progress(let progress):
             bytes.append(20)
             bytes.appendVarint(progress.settledEpoch)
@@ -178,7 +179,7 @@ public enum ControlMessage: Sendable, Equatable {
         case 17:
             let id = ProposalID(rawValue: try reader.readVarint())
             self = .surveyed(id, try LogSurvey(from: &reader))
-        case 19: self = .inquiry
+        case 19, 21: self = .inquiry
         case 20:
             var progress = MoveProgress(settledEpoch: try reader.readVarint())
             progress.keepsHints = try reader.readByte() != 0

@@ -72,6 +72,8 @@ extension ControlPlane {
     private static let lifeNs: UInt64 = 30_000_000_000
     /// A change that the leader did not answer is sent again: the connection may have broken.
     static let askAgainNs: UInt64 = 2_000_000_000
+    /// For a voter that is silent: longer than a restart takes.
+    private static let seatKeptNs: UInt64 = 20_000_000_000
     /// A tick apart, unless there is no leader.
     private static let flushTriesMax = 20
 
@@ -200,13 +202,23 @@ extension ControlPlane {
         guard let agreed else { return }
         authority = TopologyAuthority(topology: agreed, node: raft.node, term: term)
         authority?.driftMsMax = driftMsMax
+        authority?.settleNs = settleNs
         route(now: now, into: &effects)
     }
 
-    /// Brings the voters nearer to what the members and their zones ask for.
+    mutating func noteAbsent(now: Now) {
+        guard let members = authority?.topology.members else { return }
+        let absent = members.map(\.number).filter { !raft.mayBeThere($0, now: now) }
+        authority?.absent = Set(absent)
+    }
+
+    /// Brings the voters nearer to what the members and their zones ask for. One that has long been
+    /// silent gives its seat to a learner, where there is one.
     mutating func adjustElectorate(now: Now, into effects: inout [Effect]) {
         guard raft.role == .leader, pending == nil, let agreed else { return }
-        let candidates = agreed.activeMembers.map { Candidate(node: $0.number, zone: $0.zone) }
+        let candidates = agreed.activeMembers
+            .filter { raft.mayBeThere($0.number, patienceNs: Self.seatKeptNs, now: now) }
+            .map { Candidate(node: $0.number, zone: $0.zone) }
         let wanted = raft.electorate.choosing(from: candidates)
         let members = agreed.activeMembers.map(\.number)
         guard let next = raft.electorate(towards: wanted, members: members, now: now) else {
@@ -252,6 +264,7 @@ extension ControlPlane {
                 continue
             }
             let waitedNs = now.monotonicNs - proposal.sinceNs
+            let doubt = proposal.wasPassedOn ? "this change may still be made: " : ""
             if authority != nil {
                 guard proposal.target != raft.node else { continue }
                 if let node = livingMember(forgottenBy: proposal.change, now: now) {
@@ -270,7 +283,8 @@ extension ControlPlane {
                 // Whoever has asked has given up by then, and does something else.
                 guard now.monotonicNs - proposal.firstNs < Self.lifeNs else {
                     proposals[index].triesLeft = 0
-                    let reason = "node \(leader) decides about the topology, and does not answer"
+                    let reason =
+                        doubt + "node \(leader) decides about the topology, and does not answer"
                     answer(
                         proposal.id, .refused(proposal.id, reason: reason, isFinal: false),
                         into: &effects)
@@ -278,13 +292,14 @@ extension ControlPlane {
                 }
                 guard proposal.target != leader || waitedNs >= Self.askAgainNs else { continue }
                 proposals[index].target = leader
+                proposals[index].wasPassedOn = true
                 proposals[index].sinceNs = now.monotonicNs
                 effects.append(.send(leader, .propose(proposal.id, proposal.change)))
             } else if proposal.target != nil {
                 proposals[index].target = nil
                 proposals[index].sinceNs = now.monotonicNs
             } else if waitedNs >= Self.patienceNs {
-                let reason = obstacle(now: now)
+                let reason = doubt + obstacle(now: now)
                 proposals[index].triesLeft = 0
                 answer(
                     proposal.id, .refused(proposal.id, reason: reason, isFinal: false),
@@ -307,7 +322,8 @@ extension ControlPlane {
 
     /// Who is to be forgotten and is there.
     private func livingMember(forgottenBy change: TopologyChange, now: Now) -> NodeNumber? {
-        guard case .forget(let ids) = change, let agreed else { return nil }
+        let ids = change.forgotten
+        guard !ids.isEmpty, let agreed else { return nil }
         return agreed.activeMembers.first {
             ids.contains($0.id) && raft.mayBeThere($0.number, now: now)
         }?.number

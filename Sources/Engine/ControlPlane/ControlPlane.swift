@@ -94,6 +94,10 @@ public struct ControlPlane: Sendable {
     public var driftMsMax: UInt64 = 60_000 {
         didSet { authority?.driftMsMax = driftMsMax }
     }
+    /// See `TopologyAuthority.settleNs`.
+    public var settleNs: UInt64? = 0 {
+        didSet { authority?.settleNs = settleNs }
+    }
     /// Changes that somebody wants and that are not decided.
     var proposals: [Proposal] = []
     package var hasProposals: Bool { !proposals.isEmpty }
@@ -116,6 +120,8 @@ public struct ControlPlane: Sendable {
         /// How often it is given to somebody again whose refusal holds for now only, as that of a
         /// leader who has just lost the others. Only what does no more when it is done twice.
         var triesLeft = 0
+        /// Whether another node was sent it, and may decide about it whenever it comes to that.
+        var wasPassedOn = false
     }
 
     /// - Parameter topology: the newest one stored, of which this node is a member.
@@ -131,6 +137,7 @@ public struct ControlPlane: Sendable {
         package var timing = RaftTiming()
         package var limits = RaftLimits()
         package var bug = DeliberateRaftBug.none
+        package var settleNs: UInt64? = 0
 
         package init() {}
     }
@@ -145,6 +152,7 @@ public struct ControlPlane: Sendable {
             node: number, stored: consensus, seed: seed, timing: settings.timing,
             limits: settings.limits)
         raft.bug = settings.bug
+        settleNs = settings.settleNs
         member.answersAlways = settings.bug == .answersAnswers
         raft.dismissDoubt()
         agreed = Self.agreed(in: consensus)
@@ -179,6 +187,7 @@ public struct ControlPlane: Sendable {
             tell(.ticked, now: now, into: &effects)
             excuseDeparted()
             agree(.ticked, now: now, into: &effects)
+            noteAbsent(now: now)
             decide(.ticked, now: now, into: &effects)
             route(now: now, into: &effects)
             appendPending(now: now, into: &effects)

@@ -128,7 +128,7 @@ struct WriteCoordinator: Sendable {
         let other = replicas.succession {
             requirement(arrival.request.consistency.bounded(by: $0), bug)
         }
-        let succession = bug == .writesToFormerOnly ? nil : other
+        let succession = bug.needs(other)
         var flight = WriteFlight(
             quorum: WriteQuorum(
                 primaries: replicas.holders, requirement: requirement(bounded, bug), succession),

@@ -109,7 +109,8 @@ extension DataPlane {
         _ event: ParkedEvents.Event, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
         _ patienceMs: UInt32, link: LinkID
     ) {
-        guard accepts(header, about: key) else { return scope.refuse(id, .epoch, link) }
+        let isFenced = scope.bug == .fencesByNode && header.epoch < scope.routing.epoch
+        guard accepts(header, about: key), !isFenced else { return scope.refuse(id, .epoch, link) }
         let replicas = scope.routing.replicas(of: key)
         // Who is no primary knows what hints say, unless it is one by what the sender has heard.
         let isCopy =

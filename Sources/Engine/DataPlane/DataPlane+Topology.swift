@@ -24,6 +24,7 @@ extension DataPlane {
                 keeper.dropAll(&scope)
             }
             intake.coordinator.objects.leave(change.given, &scope)
+            if !change.isMove { intake.coordinator.objects.noteOtherHolders() }
             intake.resume(interrupted, &keeper, &scope)
         }
         intake.coordinator.objects.gain(change.taken, &scope)

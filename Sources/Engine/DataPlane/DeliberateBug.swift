@@ -210,6 +210,16 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case retiresLiveActors
     /// What is merged changes no count of keys.
     case countsMissMerges
+    /// A move goes on to its next stage while requests from before the present one are under way.
+    case skipsDrain
+    /// A newcomer is content to hold what one of the others does.
+    case verifiesWithOne
+    /// Who gets a partition is sent no tombstones.
+    case movesNoTombstones
+    /// A write needs w among the former and the next replicas together, and not among each.
+    case countsOverUnion
+    /// A replica refuses whoever is behind, though nothing has changed for the partition.
+    case fencesByNode
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.
@@ -259,6 +269,13 @@ extension DeliberateBug {
             .transaction:
             false
         }
+    }
+
+    /// Among whom a write needs them while its key is moved.
+    func needs(_ succession: WriteQuorum.Succession?) -> WriteQuorum.Succession? {
+        guard var succession, self != .countsOverUnion else { return nil }
+        if self == .writesToFormerOnly { succession.absentFromOther = succession.absent }
+        return succession
     }
 
     /// How many replicas a write needs.

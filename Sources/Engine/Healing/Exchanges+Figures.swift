@@ -39,6 +39,7 @@ extension Exchanges {
     ) -> RepairObstacle? {
         if !scope.routing.canReach(pair.peer) { return .unreachable }
         if partners[pair.peer] == nil { return .knowsNoTrees }
+        if scope.routing.isHeldBack(pair.partition, with: pair.peer) { return .paused }
         switch pasts[pair.partition] {
         case nil: break
         case .unknown: return .isOfThePast

@@ -106,6 +106,7 @@ extension Exchanges {
         var progress = MoveProgress(
             settledEpoch: min(scope.routing.epoch, coordinator.oldestEpoch),
             verified: verified(scope))
+        if scope.bug == .skipsDrain { progress.settledEpoch = scope.routing.epoch }
         progress.keepsHints = !keeper.accounts.isEmpty
         return progress
     }
@@ -118,8 +119,11 @@ extension Exchanges {
                 return false
             }
             if scope.bug == .believesNewcomers { return true }
-            guard let batch = filling.batch else { return false }
             let others = scope.routing.others(of: transfer.partition)
+            if scope.bug == .verifiesWithOne, !others.isEmpty {
+                return others.contains { isSame(transfer.partition, [$0], filling) }
+            }
+            guard let batch = filling.batch else { return false }
             return isSame(transfer.partition, others, filling)
                 && scope.batches.isReached(Hold(batch: batch, isDurable: true))
         }.map(\.partition)

@@ -154,7 +154,9 @@ struct Exchanges: Sendable {
         flights = flights.compactMap { flight in
             guard let place = places[flight.pair] else { return nil }
             let replicas = scope.routing.replicas(of: flight.replicas.partition)
-            guard replicas.view.fence <= earlier else {
+            guard replicas.view.fence <= earlier,
+                !scope.routing.isHeldBack(replicas.partition, with: pairs[place].peer)
+            else {
                 pairs[place].isUnderWay = false
                 return nil
             }
@@ -451,6 +453,7 @@ struct Exchanges: Sendable {
             flights[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs
             return scope.errands.append(.healing(.settlePast(keys, lead, exchange: id)))
         }
+        scope.pacer.noteCompared(keys: records.count - missing.count)
         let entries = missing.entries
         guard !entries.isEmpty else { return read(index, from: end, to: to, &objects, &scope) }
         let flight = flights[index]

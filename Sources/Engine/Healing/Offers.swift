@@ -150,6 +150,7 @@ struct Offers: Sendable {
         let (own, held) = scope.digest(
             records, in: offer.digests.indices, scale: offer.scale, salt: offer.id)
         let difference = offer.digests.compare(with: own, insists: offer.comparison != .usual)
+        scope.pacer.noteCompared(keys: held.count - difference.missed.count)
         var wanted = difference.wanted
         if scope.bug == .wantsNothingNew {
             wanted = (0..<offer.digests.count).filter { !wanted.contains($0) }
@@ -227,6 +228,7 @@ extension Scope {
                 restore(record)
                 continue
             }
+            if bug == .movesNoTombstones, !object.hasValue, !routing.transfers.isEmpty { continue }
             let mark = object.mark(at: position).value
             digests.append(
                 KeyDigest(

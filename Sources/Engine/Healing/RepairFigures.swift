@@ -7,6 +7,8 @@ public enum RepairObstacle: Sendable, CaseIterable {
     case unreachable
     /// The other node has not said that its release compares trees.
     case knowsNoTrees
+    /// One of the two is to get the partition, and an admin has paused that.
+    case paused
     /// This node's directory was put back, and what was deleted since is not known yet.
     case isOfThePast
     /// Hints for the other node wait here, and bring what it has missed.

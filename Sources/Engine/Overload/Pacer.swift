@@ -34,6 +34,8 @@ public struct Pacer: Sendable {
     /// share of flushes and compactions, was measured at 8 µs where it is taken in, and at 3 µs
     /// with those who keep it.
     public static let recordCost = 512
+    /// See `noteCompared`: it makes a search some four times as slow.
+    private static let comparisonCost = 5 * recordCost
 
     /// How often the rate is judged, when there are samples enough; at the latest after ten times
     /// that.
@@ -220,6 +222,13 @@ public struct Pacer: Sendable {
         balance -= bytes
         spentInPass += bytes
         spentInInterval += bytes
+    }
+
+    /// So many keys were compared, and had not to be sent. Beside clients that is charged for: the
+    /// least rate is made for hints and for empty replicas, which cannot wait. A search for what a
+    /// replica has missed can, and at that rate it doubles clients' p99.
+    mutating func noteCompared(keys: Int) {
+        if !isAlone { spend(max(0, keys) * Self.comparisonCost) }
     }
 
     /// A pause of work that is not paid by the byte, lengthened as the level demands: at most

@@ -18,6 +18,7 @@ struct Routing: Sendable {
     private var table: PlacementTable
     /// Partitions on their way to other replicas. Ascending.
     private(set) var transfers: [Transfer]
+    private var isPaused: Bool
     /// See `Topology.fences`.
     private var fences: [UInt64]
     /// By partition; made when they are first asked for, since to look for fallbacks takes
@@ -40,6 +41,7 @@ struct Routing: Sendable {
         departed = topology.departed
         table = topology.placement
         transfers = topology.transfers
+        isPaused = topology.plan?.state == .paused
         fences = topology.fences
         sets = Array(repeating: nil, count: table.partitioning.count)
     }
@@ -94,6 +96,7 @@ struct Routing: Sendable {
             isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken,
             hasDepartures: departed.count > departedCount)
         transfers = topology.transfers
+        isPaused = topology.plan?.state == .paused
         fences = topology.fences
         // Whoever is a fallback may be another one where the primaries are the same.
         sets = Array(repeating: nil, count: fences.count)
@@ -135,7 +138,15 @@ struct Routing: Sendable {
         transfers.isEmpty ? nil : transfers.first { $0.partition == partition }
     }
 
-    /// The same without looking for fallbacks.
+    /// Whether this node or `peer` was to get the partition, and is not to be filled now.
+    func isHeldBack(_ partition: PartitionID, with peer: NodeNumber) -> Bool {
+        guard isPaused, let transfer = transfer(of: partition), transfer.isCopying else {
+            return false
+        }
+        return transfer.newcomer == node || transfer.newcomer == peer
+    }
+
+    /// The replicas, without looking for fallbacks.
     func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
         table.replicas(of: partition)
     }

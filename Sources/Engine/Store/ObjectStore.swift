@@ -550,6 +550,10 @@ struct ObjectStore: Sendable {
         cache.beginSweep()
     }
 
+    /// Partitions were dealt out anew, in a cluster that was found empty. What has come since must
+    /// not stay in memory: when its partition comes back, it would pass for stored.
+    mutating func noteOtherHolders() { cache.beginSweep() }
+
     /// Lets objects go of keys that are others' now.
     mutating func sweepMemory(_ steps: Int, where isGone: (Position) -> Bool) {
         cache.sweep(steps, where: isGone)

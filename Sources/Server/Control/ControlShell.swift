@@ -60,6 +60,7 @@ final class ControlShell {
         detector = DetectorShell(host, services, seed: random.next())
         clock = ClockShell(host, services, topology)
         plane.driftMsMax = UInt64(host.configuration.clockDriftMsMax)
+        plane.settleNs = host.configuration.settleNs
         let timer = Timer(loop: host.loop) { [unowned self] in tick() }
         timer.set(afterMs: ControlPlane.tickMs, repeatingEveryMs: ControlPlane.tickMs)
         self.timer = timer
@@ -160,6 +161,7 @@ final class ControlShell {
     func configure(_ configuration: Configuration) {
         let boundMs = UInt64(configuration.clockDriftMsMax)
         plane.driftMsMax = boundMs
+        plane.settleNs = configuration.settleNs
         clock.apply(.boundChanged(ms: boundMs))
     }
 
@@ -348,6 +350,14 @@ final class ControlShell {
                 "a member has left",
                 ["node": .integer(Int(member.number.rawValue)), "id": .describing(member.id)])
         }
+        if let plan = topology.plan, plan != before.plan {
+            services.log.info(
+                plan.isAborted ? "the plan is aborted" : "partitions are planned to move",
+                [
+                    "plan": .integer(Int(clamping: plan.number)), "state": .text("\(plan.state)"),
+                    "vnodes": .integer(plan.moves),
+                ])
+        }
         if topology.flushStamp > before.flushStamp {
             services.log.warn("all data of the cluster is flushed", [:])
         }
@@ -396,6 +406,12 @@ final class ControlShell {
         }
         guard !isStopped else { return }
         host.loop.after(ms: 10) { [weak self] in self?.inspect(preparation) }
+    }
+}
+
+extension Configuration {
+    fileprivate var settleNs: UInt64? {
+        rebalance == .auto ? UInt64(rebalanceSettleMs) * 1_000_000 : nil
     }
 }
 

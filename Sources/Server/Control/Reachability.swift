@@ -30,6 +30,7 @@ final class Reachability: Sendable {
         /// Nil for loops that have not begun to serve.
         var loops: [Loop?]
         var topology: Topology
+        var moves = MoveMeter()
         var isStopping = false
         /// Whether clients are let in: the last step of a start.
         var takesClients = false
@@ -93,6 +94,7 @@ final class Reachability: Sendable {
             loops[index] = Loop(heardNs: nowNs, uninformedNs: uninformedNs, connected: connected)
             state.loops = loops
             if topology.epoch > state.topology.epoch { state.topology = topology }
+            state.moves.note(state.topology, nowNs: nowNs)
             let reachable = state.reachable
             let before = state.announced
             state.announced = reachable

@@ -1,5 +1,6 @@
 internal import Admin
 internal import Logging
+internal import Membership
 internal import Placement
 internal import Platform
 internal import Settings
@@ -90,6 +91,7 @@ final class StartingNode: AdminBackend {
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport { throw refusal }
     func keyspaces() throws(AdminError) -> KeyspaceReport { throw refusal }
     func transfers() throws(AdminError) -> TransferReport { throw refusal }
+    func plan() throws(AdminError) -> TransferReport { throw refusal }
     func leave(_ words: [String]) throws(AdminError) -> TransferReport { throw refusal }
     func backup() throws(AdminError) -> BackupReport { throw refusal }
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport { throw refusal }
@@ -105,6 +107,16 @@ final class StartingNode: AdminBackend {
 
     func weigh(
         _ word: String, weight: Int
+    ) throws(AdminError) -> TransferReport { throw refusal }
+
+    func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport { throw refusal }
+
+    func replace(
+        _ lost: String, by heir: String
+    ) throws(AdminError) -> TransferReport { throw refusal }
+
+    func steer(
+        _ order: MovePlan.Order, plan: UInt64?
     ) throws(AdminError) -> TransferReport { throw refusal }
 
     func planRemoval(

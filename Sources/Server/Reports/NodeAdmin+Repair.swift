@@ -151,6 +151,7 @@ extension RepairReport.Obstacle {
             case .unanswered: .unanswered
             case .differs: .differs
             case .isDue: .due
+            case .paused: .paused
             }
     }
 }

@@ -1,16 +1,73 @@
 internal import Admin
+internal import Engine
 internal import Essentials
 internal import Membership
+internal import Placement
 internal import Platform
+internal import Settings
+internal import Storage
 
 /// Partitions that go to other members, and the changes that have them go.
 extension NodeAdmin {
     /// The control plane gives a change up sooner, and says why.
     private static let changeTimeoutMs: UInt64 = 20_000
 
-    func transfers() throws(AdminError) -> TransferReport {
+    func transfers() throws(AdminError) -> TransferReport { report(judgesGoal: false) }
+
+    func plan() throws(AdminError) -> TransferReport { report(judgesGoal: true) }
+
+    private func report(judgesGoal: Bool) -> TransferReport {
         let state = services.currentState
-        return TransferReport(state.topology, at: number, reachable: state.reachable)
+        var report = TransferReport(state.topology, at: number, reachable: state.reachable)
+        report.plan = PlanReport(state.topology, measures(state), judgesGoal: judgesGoal)
+        return report
+    }
+
+    /// This node's partitions stand for all: keys are spread evenly, but for hash tags.
+    private func measures(_ state: Reachability.State) -> PlanReport.Measures {
+        let configuration = services.configuration.current
+        var measures = PlanReport.Measures(
+            isManual: configuration.rebalance == .manual,
+            rate: state.moves.rate(state.topology, nowNs: SystemClock.monotonicNs()))
+        let held = heldPartitions(state.topology)
+        guard held > 0, state.topology.plan != nil else { return measures }
+        let statistics = services.storage.statistics
+        let bytes = Int(clamping: statistics.tableFilesBytes + statistics.memtableBytes)
+        measures.vnodeBytes = bytes / held
+        let figures = try? services.collect(timeoutMs: Self.loopTimeoutMs) {
+            ShardReading($0).figures
+        }
+        let keys = ShardFigures.sum(figures ?? []).keys.estimate(partitions: held).live
+        measures.vnodeSeconds =
+            Double((bytes + keys * Pacer.recordCost) / held)
+            / Double(configuration.backgroundRateMax)
+        return measures
+    }
+
+    func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport {
+        guard let plan = plan ?? services.reachability.current.topology.plan?.number else {
+            throw .refused(TopologyRefusal.noPlan.description)
+        }
+        try decide(.steer(order, plan: plan))
+        return try transfers()
+    }
+
+    func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport {
+        guard !zone.isEmpty else { throw .refused("a zone needs a name") }
+        for var member in try stayingMembers([word], services.reachability.current.topology) {
+            member.description.zone = zone
+            if let defect = member.description.defect { throw .refused(defect) }
+            try decide(.rezone(member.id, zone: zone))
+        }
+        return try transfers()
+    }
+
+    func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport {
+        let topology = services.reachability.current.topology
+        let heir = try stayingMembers([heir], topology)[0]
+        if let obstacle = try planRemoval(.forget, of: [lost]).obstacle { throw .refused(obstacle) }
+        try decide(.replace(try members([lost], topology)[0].id, by: heir.id))
+        return try transfers()
     }
 
     func leave(_ words: [String]) throws(AdminError) -> TransferReport {

@@ -52,6 +52,7 @@ final class NodeAdmin: AdminBackend {
             n: topology.n, r: quorums.r, w: quorums.w,
             doubts: configuration.doubts(topology, as: number),
             keyspaces: topology.keyspaces.count, isMoving: topology.isMoving,
+            plan: topology.plan.map { "\($0.state)" },
             shards: services.shardCount, connectedClients: services.clients.count,
             keys: total.keys.estimate(partitions: heldPartitions(topology)).live,
             memoryBytes: ProcessFacts.residentBytes,
@@ -78,7 +79,7 @@ final class NodeAdmin: AdminBackend {
         }
     }
 
-    private func heldPartitions(_ topology: Topology) -> Int {
+    func heldPartitions(_ topology: Topology) -> Int {
         topology.partitioning.all.count { topology.placement.place(of: number, in: $0) != nil }
     }
 
@@ -109,7 +110,8 @@ final class NodeAdmin: AdminBackend {
                 liveness: member.isLost
                     ? "lost" : state.liveness(of: member.number).description,
                 vnodes: vnodes[index], vnodesWanted: vnodesWanted[index],
-                firstPlaces: firstPlaces[index], isLeaving: member.isLeaving)
+                firstPlaces: firstPlaces[index], isLeaving: member.isLeaving,
+                isJoining: topology.isJoining(member))
         }
     }
 

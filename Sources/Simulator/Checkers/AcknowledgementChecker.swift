@@ -105,7 +105,9 @@ extension Topology {
     /// once everybody has heard of that.
     fileprivate func writtenSets(of partition: PartitionID) -> [[NodeNumber]] {
         let replicas = Array(placement.replicas(of: partition))
-        guard let transfer = transfer(of: partition), transfer.stage != .announced else {
+        guard let transfer = transfer(of: partition),
+            transfer.stage == .filling || transfer.stage == .serving
+        else {
             return [replicas]
         }
         let others = replicas.filter { $0 != transfer.counterpart }

@@ -7,7 +7,7 @@ internal import Records
 
 /// A replica does nothing for a coordinator by whose topology others hold the key: the two would
 /// disagree about who has what, or about what was flushed. Nor does a request go on with a replica
-/// set from before.
+/// set from before. But who is behind only for other partitions is served.
 final class FenceChecker: Checker {
     let name = "fences hold"
     private(set) var cases = 0
@@ -19,6 +19,9 @@ final class FenceChecker: Checker {
         case .followed(_, let topology): topologies[topology.epoch] = topology
         case .adopted(let loop, let topology): checkFlights(of: loop, topology, scene)
         case .heardAcross(let node, let epoch, let message, let header, let effects):
+            if effects.contains(where: \.refusesEpoch) {
+                checkRefusal(message, header, epoch, scene)
+            }
             guard let key = message.key,
                 hasMoved(key, between: min(epoch, header.epoch), and: max(epoch, header.epoch))
             else { return }
@@ -29,6 +32,17 @@ final class FenceChecker: Checker {
             scene.fail(self, "\(name) serves \(epochs), after \(header.fence): \(message)")
         default: break
         }
+    }
+
+    private func checkRefusal(
+        _ message: PeerMessage, _ header: PeerFrameHeader, _ epoch: UInt64, _ scene: Scene
+    ) {
+        guard case .write = message, let key = message.key, let topology = topologies[epoch]
+        else { return }
+        cases += 1
+        let fence = topology.fences[topology.partitioning.partition(of: key.position).index]
+        guard fence <= header.epoch, header.epoch < epoch else { return }
+        scene.fail(self, "what was sent in epoch \(header.epoch) is refused at a fence of \(fence)")
     }
 
     private func checkFlights(of loop: Cluster.LoopID, _ topology: Topology, _ scene: Scene) {
@@ -72,6 +86,10 @@ extension PeerMessage {
 }
 
 extension ShardEffect {
+    fileprivate var refusesEpoch: Bool {
+        if case .answer(_, .refused(_, .epoch), _) = self { true } else { false }
+    }
+
     /// Whether it does something with a request but to refuse it.
     fileprivate var serves: Bool {
         switch self {

@@ -1,5 +1,6 @@
 internal import Causality
 internal import Engine
+internal import Essentials
 internal import Objects
 internal import RESP
 internal import Records
@@ -57,6 +58,12 @@ final class ReadChecker: Checker {
         }
         guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
         let recent = scene.madeSinceFlush(of: read.key).suffix(Self.writesMax)
+        // Contexts forget members that are gone; what their writes have replaced stays so.
+        let buried = scene.cluster.buried(key: read.key)
+        let retired = recent.filter {
+            !context.contains($0) && buried.contains($0)
+                && scene.cluster[Int($0.actor.node.rawValue)].isRetired
+        }
         for dot in recent where context.contains(dot) {
             // Of a value that was written twice one may be replaced and the other shown.
             guard let value = ledger.fact(read.key, dot)?.value,
@@ -76,7 +83,7 @@ final class ReadChecker: Checker {
                 }
                 scene.fail(self, "\(read.text) shows \(Text.show(value)), replaced by \(coverer)")
             } else if recent.count < Self.writesMax,
-                others.allSatisfy({ scene.hasSeen($0, dot, of: read.key) == false })
+                (others + retired).allSatisfy({ scene.hasSeen($0, dot, of: read.key) == false })
             {
                 scene.fail(self, "\(read.text) hides \(Text.show(value)), which nobody replaced")
             }

@@ -45,6 +45,8 @@ enum Mistake: Sendable {
         static let turns = Needs(rawValue: 32)
         /// Trees whose leaves become finer.
         static let finerTrees = Needs(rawValue: 256)
+        /// Requests that may last longer than a stage of a move.
+        static let patience = Needs(rawValue: 512)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -67,12 +69,13 @@ enum Mistake: Sendable {
             .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
             .purges
         case .standInGoesOn: .fallbacks
+        case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
         case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:
             [.quorums, .contests]
         case .coversWhatCameAfter, .ignoresUncovered, .repairsAfterAnswer, .getAsksNobody,
             .deleteAsksNobody, .conditionAsksNobody, .changeAsksNobody, .deadlineAsksNobody,
-            .healsFromOne, .ignoresSeenStamps:
+            .healsFromOne, .ignoresSeenStamps, .countsStandInsForAll:
             .quorums
         default: []
         }
@@ -90,6 +93,8 @@ enum Mistake: Sendable {
         case .checksBeforeSync: [.blackoutAfterRead]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
         case .standInGoesOn: [.isolation]
+        case .skipsDrain: [.loss]
+        case .countsStandInsForAll: [.cut]
         default: []
         }
     }

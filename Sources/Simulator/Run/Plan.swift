@@ -83,6 +83,7 @@ struct Plan {
                 r: majority, w: majority, pr: majority, pw: majority, timeoutMs: timeoutMs)
         default: consistency = Consistency(r: majority, w: majority, timeoutMs: timeoutMs)
         }
+        if mistake.needs.contains(.patience) { consistency.timeoutMs = 1200 }
         options.consistency = consistency
         sessions = Int.random(in: 2...8, using: &random)
         keysPerKind = Int.random(in: 1...6, using: &random)
@@ -98,14 +99,21 @@ struct Plan {
         if random.oneIn(8) { options.mailboxMax = draw([20, 100], &random) }
         drawBounds(&random)
         drawApart(seed)
-        let kind = RunKind(of: seed)
+        suit(RunKind(of: seed), &random)
+        if mistake.needs.contains(.contests) { keepToContests() }
+    }
+
+    private mutating func suit(_ kind: RunKind, _ random: inout SeededRandom) {
         hasScans = kind == .flushes || kind == .moves
-        if kind == .moves { (movesPartitions, hasSecondPart) = (true, false) }
+        if kind == .moves {
+            (movesPartitions, hasSecondPart) = (true, false)
+            let waitsNs: [UInt64?] = [0, 0, 300_000_000, nil]
+            options.control.settleNs = waitsNs[Int.random(in: waitsNs.indices, using: &random)]
+        }
         if kind == .pipelines {
             pipelines = PipelinePlan(
                 &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
         }
-        if mistake.needs.contains(.contests) { keepToContests() }
     }
 
     /// Nobody else does anything, and all that matters is how many contests there are.

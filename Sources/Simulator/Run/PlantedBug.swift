@@ -78,7 +78,8 @@ public struct PlantedBug: Sendable {
             [.flushes]
         case .standInGoesOn, .standInReusesActors: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
-            .keepsWhatIsGiven, .retiresLiveActors:
+            .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
+            .movesNoTombstones, .countsOverUnion, .fencesByNode:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -197,6 +198,11 @@ public struct PlantedBug: Sendable {
         case .repairsTheSame: ("replicas are sent what does not differ", 100)
         case .retiresLiveActors: ("members that are gone take their values with them", 300)
         case .countsMissMerges: ("what is merged changes no count of keys", 100)
+        case .skipsDrain: ("a move goes on while requests from before are under way", 1000)
+        case .verifiesWithOne: ("a newcomer is compared with one replica only", 3000)
+        case .movesNoTombstones: ("who gets a partition is sent no tombstones", 300)
+        case .countsOverUnion: ("w is counted over former and next replicas together", 3000)
+        case .fencesByNode: ("who is behind is refused for partitions that have not changed", 300)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

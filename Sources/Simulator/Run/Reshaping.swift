@@ -11,7 +11,7 @@ final class Reshaping {
     /// hints are kept, so that none is in the way only until it is given up.
     private static let movesMsMax = 45_000
     /// One step in so many wants something new.
-    private static let wishOneIn = 25
+    private static let wishOneIn = 15
 
     /// What admins want, in the summary.
     enum Wish: String, CaseIterable {
@@ -19,6 +19,9 @@ final class Reshaping {
         case leave = "a member leaves"
         case weigh = "another weight"
         case lose = "a member is lost for good"
+        case rezone = "another zone"
+        case pause = "a plan is paused"
+        case abort = "a plan is aborted"
     }
 
     private let cluster: Cluster
@@ -46,6 +49,7 @@ final class Reshaping {
     func step() {
         noteTopology()
         if cluster.timeNs >= askAgainNs { askAgain() }
+        if random.oneIn(Self.wishOneIn) { letPlanRun() }
         guard random.oneIn(Self.wishOneIn) else { return }
         switch Wish.allCases.randomElement(using: &random) {
         case .join where joinsLeft > 0 && newcomer == nil:
@@ -68,7 +72,7 @@ final class Reshaping {
             askAgain()
         case .lose where lost == nil && mayLose:
             guard let member = drawRunning(), !leavers.contains(member) else { return }
-            lost = member
+            (lost, scene.lostNode) = (member, member)
             made.add(Wish.lose.rawValue)
             cluster.crash(member, losesPower: false)
             cluster[member].isRetired = true
@@ -78,8 +82,30 @@ final class Reshaping {
             made.add(Wish.weigh.rawValue)
             cluster.governance.propose(
                 .weigh(cluster[member].description.id, weight: weight), at: admin)
+        case .rezone:
+            guard let admin = drawRunning(), let member = drawRunning() else { return }
+            made.add(Wish.rezone.rawValue)
+            cluster.governance.propose(
+                .rezone(cluster[member].description.id, zone: "other"), at: admin)
+        case .pause: if steer(.pause) { made.add(Wish.pause.rawValue) }
+        // Not with nodes that join: what they have asked twice might let them in again.
+        case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
+            if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
         }
+    }
+
+    /// Returns whether there is a plan, and somebody to ask.
+    private func steer(_ order: MovePlan.Order) -> Bool {
+        guard let plan = newest?.plan, let admin = drawRunning() else { return false }
+        cluster.governance.propose(.steer(order, plan: plan.number), at: admin)
+        return true
+    }
+
+    private func letPlanRun() {
+        let state = newest?.plan?.state
+        if state == .paused { _ = steer(.resume) }
+        if state == .staged, cluster.options.control.settleNs == nil { _ = steer(.commit) }
     }
 
     /// Whether no write is acknowledged that only one member has.
@@ -96,8 +122,13 @@ final class Reshaping {
             cluster.governance.join(newcomer, at: member)
         }
         if let lost, let admin = drawRunning() {
-            cluster.governance.propose(.forget([cluster[lost].description.id]), at: admin)
+            let id = cluster[lost].description.id
+            let heir = newest.flatMap { $0.members.last(where: $0.isJoining) }
+            let change = heir.map { TopologyChange.replace(id, by: $0.id) }
+            cluster.governance.propose(
+                random.oneIn(2) ? change ?? .forget([id]) : .forget([id]), at: admin)
         }
+        letPlanRun()
         for leaver in leavers where !cluster[leaver].isRetired {
             guard let admin = drawRunning() else { continue }
             cluster.governance.propose(.leave(cluster[leaver].description.id), at: admin)

@@ -67,6 +67,7 @@ final class Simulation {
             GivenUpChecker(), ClockChecker(),
             MemoryChecker(), StandInChecker(), StampChecker(), ScanChecker(), RepairChecker(),
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
+            MoveChecker(),
         ]
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),

@@ -120,7 +120,9 @@ private struct BackupRun {
     private mutating func awaitMembers() throws(Failure) -> [Copier] {
         while true {
             let status = try AdminClient.parse(invocation.client.get("/v1/status"))
-            let isMoving = status["cluster"]?["moving"]?.bool ?? false
+            // A plan that waits for an admin may do so for days.
+            let isWaiting = ["staged", "paused"].contains(status["cluster"]?["plan"]?.string)
+            let isMoving = !isWaiting && status["cluster"]?["moving"]?.bool ?? false
             guard words.task == .make, isMoving else { return try members(status) }
             progress.say("waits until partitions have moved (see 'martletctl transfers')")
             SystemClock.sleep(ms: Self.pauseMs * 5)

@@ -21,6 +21,10 @@ extension Command {
             try RemovalText.run("/v1/forget", "Forgotten", invocation)
         })
 
+    static let remove = Command(
+        name: "remove", synopsis: "remove [--plan] NODE...",
+        summary: "The same as forget.", details: forget.details, run: forget.run)
+
     static let recover = Command(
         name: "recover", synopsis: "recover [--plan] NODE...",
         summary: "Go on after the loss of most voters.",

@@ -191,6 +191,7 @@ private enum RepairText {
         case "counting": "this node still counts what it stores"
         case "unanswered": "it has not answered, or was busy"
         case "differs": "they differ"
+        case "paused": "they are on their way, and wait for 'martletctl resume'"
         case "due": "they are compared soon"
         default: name
         }

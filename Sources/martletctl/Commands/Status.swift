@@ -67,6 +67,9 @@ private enum StatusText {
     /// Who gets partitions, and who gives up all that it has.
     private static func moveLine(_ cluster: JSON, _ members: [JSON]) -> String {
         guard cluster["moving"]?.bool ?? false else { return "" }
+        if let state = cluster["plan"]?.string, state != "running" {
+            return "A plan is \(Table.printable(state)): see 'martletctl plan'\n"
+        }
         let parts = members.compactMap { member -> String? in
             let node = member["number"]?.integer ?? 0
             let vnodes = member["vnodes"]?.integer ?? 0
@@ -154,6 +157,11 @@ private enum StatusText {
         if liveness == "lost" { return "lost" }
         let isReachable = member["reachable"]?.bool ?? false
         let state = isReachable ? liveness == "suspect" ? "suspected" : "reachable" : "away"
+        if member["joining"]?.bool ?? false {
+            let part =
+                (member["vnodes"]?.number ?? 0) / max(1, member["vnodes_wanted"]?.number ?? 0)
+            return "\(state), joining, \(Figures.decimal(min(part, 1) * 100, digits: 0)) %"
+        }
         return state + (member["leaving"]?.bool ?? false ? ", leaves" : "")
     }
 }

@@ -14,6 +14,7 @@ extension Command {
               announced     all members learn of it; writes go to both nodes from then on
               filled        the new one gets what the other replicas have
               handed over   reads go to the new one; when they do everywhere, the old one drops it
+              withdrawn     instead of that, where the plan has changed: the new one drops it
 
             No command fails for that. With --watch it is shown until nothing moves any more.
             """,
@@ -30,8 +31,7 @@ extension Command {
             Members, named by their numbers or ids (see 'martletctl status'), give up all partitions
             to others and leave the cluster then: their processes end by themselves. Clients go on
             reading and writing. It returns once that is planned: 'martletctl transfers --watch'
-            shows how far it is. All members must be up to plan it; what one of them has a part in
-            then waits while it is away.
+            shows how far it is. What a member has a part in waits while that is away.
 
             For members that are lost see 'martletctl help forget'.
             """,
@@ -64,9 +64,41 @@ extension Command {
             let answer = try invocation.client.send("POST", "/v1/weigh", body: body)
             return try invocation.show(answer, describe: TransferText.describePlan)
         })
+
+    static let zone = Command(
+        name: "zone", synopsis: "zone NODE ZONE",
+        summary: "Put a member into another failure domain.",
+        details: """
+            Gives a member, named by its number or id, another zone. Partitions move so that the
+            replicas of each are in different zones again. It returns once that is planned.
+
+            The setting 'zone' is what a node joins with, and changes nothing later.
+            """,
+        run: { invocation throws(Failure) in
+            let words = try invocation.words(2...2)
+            let body: JSON = ["node": .string(words[0]), "zone": .string(words[1])]
+            let answer = try invocation.client.send("POST", "/v1/zone", body: body)
+            return try invocation.show(answer, describe: TransferText.describePlan)
+        })
+
+    static let replace = Command(
+        name: "replace", synopsis: "replace DEAD NEW",
+        summary: "Have a member take the place of a lost one.",
+        details: """
+            Start a new node with --join first; then name both by their numbers or ids. DEAD is
+            given up for good ('martletctl remove --plan DEAD' says what that costs), and NEW copies
+            what it held from the other replicas. Where both have the same weight and zone, and
+            nothing was moved to NEW before, nothing else moves. It returns once that is planned.
+            """,
+        run: { invocation throws(Failure) in
+            let words = try invocation.words(2...2)
+            let body: JSON = ["node": .string(words[0]), "by": .string(words[1])]
+            let answer = try invocation.client.send("POST", "/v1/replace", body: body)
+            return try invocation.show(answer, describe: TransferText.describePlan)
+        })
 }
 
-private enum TransferText {
+enum TransferText {
     private static let stillness = "Nothing moves: all members hold what they are to hold.\n"
 
     /// Whether there is nothing more to wait for.
@@ -86,7 +118,10 @@ private enum TransferText {
         guard report["moving"]?.bool ?? false else { return stillness }
         let left = report["left"]?.integer ?? 0
         let partitions = report["under_way"]?.elements ?? []
-        return "Partitions move: \(Figures.plural(left, "vnode")) left to copy\n\n"
+        let head =
+            report["plan"].flatMap(PlanText.describe)
+            ?? "Partitions move: \(Figures.plural(left, "vnode")) left to copy\n"
+        return head + "\n"
             + table(ofNodes: report["nodes"]?.elements ?? [])
             + (partitions.isEmpty ? "" : "\nUnder way:\n" + table(ofPartitions: partitions))
     }
@@ -98,6 +133,7 @@ private enum TransferText {
         ])
         for node in nodes {
             let isLeaving = node["leaving"]?.bool ?? false
+            let isAway = node["reachable"]?.bool == false
             table.append([
                 "\(node["number"]?.integer ?? 0)",
                 node["client_address"]?.string ?? "",
@@ -105,7 +141,8 @@ private enum TransferText {
                 "\(node["vnodes_wanted"]?.integer ?? 0)",
                 "\(node["vnodes_to_get"]?.integer ?? 0)",
                 "\(node["vnodes_to_give"]?.integer ?? 0)",
-                isLeaving ? "leaves" : "",
+                isLeaving
+                    ? "leaves" + (isAway ? ", and cannot be reached: start or remove it" : "") : "",
             ])
         }
         return table.text

@@ -62,8 +62,13 @@ final class Cluster {
     func leave(_ index: Int) throws {
         let run = try nodes[0].martletctl("leave", "\(index + 1)")
         guard run.isSuccess else { throw Failure("leave: \(run.errors)") }
-        _ = try nodes[index].process?.wait(within: .seconds(180))
-        nodes.remove(at: index)
+        _ = try awaitEnd(index)
+    }
+
+    /// Waits for a node that is a member no more, and goes on without it.
+    func awaitEnd(_ index: Int) throws -> ChildProcess.Ending? {
+        defer { nodes.remove(at: index) }
+        return try nodes[index].process?.wait(within: .seconds(180))
     }
 
     /// Keys of many slots: whoever answers for all of them knows all members.

@@ -10,7 +10,8 @@ extension Server {
     }
 
     func martletctl(_ words: String...) throws -> Run {
-        try Run(Self.admin, adminArguments(words))
+        let line = place.launcher + [Self.admin] + adminArguments(words)
+        return try Run(line[0], Array(line.dropFirst()))
     }
 
     func launchMartletctl(_ words: String...) throws -> ChildProcess {

@@ -182,6 +182,8 @@ enum Samples {
             .updateAddresses(UniqueID(high: 0xA, low: 2), description(5).addresses),
             .flush(stamp: 9),
             .leave(UniqueID(high: 0xA, low: 1)), .weigh(UniqueID(high: 0xA, low: 1), weight: 50),
+            .rezone(UniqueID(high: 0xA, low: 1), zone: "b"), .steer(.abort, plan: 4),
+            .replace(UniqueID(high: 0xA, low: 1), by: UniqueID(high: 0xA, low: 2)),
             .unsetKeyspace(prefix: [0]),
         ] + keyspaces
 

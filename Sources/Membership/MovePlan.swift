@@ -1,0 +1,73 @@
+internal import Essentials
+public import Placement
+
+/// How far admins have let the way to `Topology.goal` go, and where it began.
+///
+/// There is one at a time: a change that comes meanwhile becomes part of it, under a new number.
+public struct MovePlan: Hashable, Sendable {
+    public enum State: UInt8, CaseIterable, Sendable {
+        /// No partition sets out before a commit. Those that were on their way go on.
+        case staged = 1
+        case running = 2
+        /// Nothing is copied.
+        case paused = 3
+    }
+
+    /// What an admin tells a plan.
+    public enum Order: UInt8, CaseIterable, Sendable {
+        case commit = 1
+        case pause = 2
+        case resume = 3
+        /// Members are to be what they were before it. The lost stay lost.
+        case abort = 4
+    }
+
+    /// The epoch of its latest change. Orders name it, so that nobody commits what they have not
+    /// seen, and an order that comes late does nothing to another plan.
+    public let number: UInt64
+    public internal(set) var state: State
+    /// Vnodes that were to be copied when it was made.
+    public internal(set) var moves: Int
+    /// Who was to hold data before it, ascending; empty once it is aborted, and leads back there.
+    public internal(set) var origin: [Capacity]
+
+    public var isAborted: Bool { origin.isEmpty }
+}
+
+// The format of a plan. On disk and on the wire, in a topology and in a step to the next one. Never
+// reorder or reuse.
+//
+//     number (varint), state (1), moves (varint)
+//     origin: count (varint), then for each its number (2, big-endian), weight (varint), zone
+//         (varint size and UTF-8)
+
+extension MovePlan {
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendVarint(number)
+        bytes.append(state.rawValue)
+        bytes.appendVarint(UInt64(moves))
+        bytes.appendVarint(UInt64(origin.count))
+        for member in origin {
+            bytes.appendBigEndian(member.node.rawValue)
+            bytes.appendVarint(UInt64(member.weight))
+            bytes.appendSized(member.zone)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        let number = try reader.readVarint()
+        guard let state = State(rawValue: try reader.readByte()) else { throw .invalid("plan") }
+        let moves = try reader.readVarint()
+        guard moves <= Partitioning.countMax * PlacementTable.replicasMax else {
+            throw .invalid("moves")
+        }
+        self.init(number: number, state: state, moves: Int(moves), origin: [])
+        for _ in 0..<(try reader.readCount(max: Topology.membersMax)) {
+            let node = NodeNumber(rawValue: try reader.readBigEndian())
+            let weight = Int(clamping: try reader.readVarint())
+            guard MemberDescription.weightRange.contains(weight) else { throw .invalid("weight") }
+            let zone = try reader.readSizedString(max: MemberDescription.zoneSizeMax)
+            origin.append(Capacity(node: node, weight: weight, zone: zone))
+        }
+    }
+}

@@ -1,0 +1,87 @@
+internal import Essentials
+public import Placement
+
+/// Who is to hold what, and what admins say to that.
+extension Topology {
+    /// Those who are to hold something.
+    public var capacities: [Capacity] { members.filter(\.isStaying).map(Capacity.init) }
+
+    /// Vnodes that the goal has, and the placement does not.
+    public var movesLeft: Int {
+        guard let goal else { return 0 }
+        return partitioning.all.reduce(0) { sum, partition in
+            let row = placement.replicas(of: partition)
+            return sum + goal.replicas(of: partition).count { !row.contains($0) }
+        }
+    }
+
+    /// Whether the member has come with the plan, and is yet to get its share.
+    public func isJoining(_ member: Member) -> Bool {
+        member.isStaying && plan?.origin.last.map { $0.node < member.number } ?? false
+    }
+
+    /// The placement once all partitions have arrived that are on their way.
+    var expectedPlacement: PlacementTable {
+        placement.replacing(transfers.filter(\.isCopying).map { ($0.partition, row(after: $0)) })
+    }
+
+    /// Decides who is to hold what: by weights and zones, as near to a table as can be.
+    mutating func aim(near table: PlacementTable) throws(TopologyRefusal) {
+        let capacities = capacities
+        guard !capacities.isEmpty else { throw .lastMemberCannotLeave }
+        goal = .solve(partitions: partitioning.count, n: n, members: capacities, previous: table)
+        placement = placement.widened(to: max(placement.replicaCount, goal?.replicaCount ?? 0))
+    }
+
+    /// Makes `change`, which the members show already, part of the plan.
+    mutating func extendPlan(
+        by change: TopologyChange, after earlier: Topology, isStaged: Bool
+    ) throws(TopologyRefusal) {
+        if case .replace(let lost, let heir) = change, let lost = member(id: lost),
+            let heir = member(id: heir)
+        {
+            try aim(near: placement(with: heir.number, for: lost.number))
+        } else {
+            try aim(near: expectedPlacement)
+        }
+        let origin = plan?.origin ?? []
+        plan = MovePlan(
+            number: epoch, state: plan?.state == .paused ? .paused : isStaged ? .staged : .running,
+            moves: movesLeft, origin: origin.isEmpty ? earlier.capacities : origin)
+    }
+
+    private func placement(with heir: NodeNumber, for lost: NodeNumber) -> PlacementTable {
+        placement.replacing(
+            partitioning.all.compactMap { partition in
+                let row = placement.replicas(of: partition)
+                guard row.contains(lost), !row.contains(heir) else { return nil }
+                return (partition, row.map { $0 == lost ? heir : $0 })
+            })
+    }
+
+    mutating func steer(_ order: MovePlan.Order, plan number: UInt64) throws(TopologyRefusal) {
+        guard let current = plan else { throw .noPlan }
+        guard current.number == number else { throw .planChanged(from: number, to: current.number) }
+        switch (order, current.state) {
+        case (.commit, _) where current.isAborted: throw .planAborted
+        case (.commit, .paused): throw .planPaused
+        case (.resume, .staged): throw .planStaged
+        case (.commit, _), (.resume, _): plan?.state = .running
+        case (.pause, _): plan?.state = .paused
+        case (.abort, _): if !current.isAborted { try goBack(from: current) }
+        }
+    }
+
+    /// Who has joined leaves again, and what has moved moves back, by the same stages.
+    private mutating func goBack(from aborted: MovePlan) throws(TopologyRefusal) {
+        for index in members.indices { members[index].isLeaving = true }
+        for earlier in aborted.origin {
+            guard let index = index(of: earlier.node) else { continue }
+            members[index].isLeaving = false
+            members[index].description.weight = earlier.weight
+            members[index].description.zone = earlier.zone
+        }
+        try aim(near: placement)
+        plan = MovePlan(number: aborted.number, state: .running, moves: movesLeft, origin: [])
+    }
+}

@@ -1,0 +1,87 @@
+internal import Causality
+internal import Engine
+internal import Essentials
+internal import Membership
+internal import Placement
+internal import Records
+
+/// A partition goes on to its next stage only when no request from before the present one is under
+/// way; and its newcomer is read only when it has, past an fsync, what any replica had as filling
+/// began.
+///
+/// It looks when the first node hears of a step: a client would need much luck to notice either.
+final class MoveChecker: Checker {
+    let name = "stages wait"
+    private(set) var cases = 0
+
+    private struct Write {
+        let key: ObjectKey
+        let dot: Dot
+        let holder: NodeNumber
+    }
+
+    private var newest: Topology?
+    /// What newcomers have to get. Looked up and never iterated.
+    private var due: [PartitionID: [Write]] = [:]
+
+    func observe(_ observation: Observation, in scene: Scene) {
+        guard case .followed(_, let topology) = observation, topology.epoch > newest?.epoch ?? 0
+        else { return }
+        defer { newest = topology }
+        guard let earlier = newest, earlier.epoch + 1 == topology.epoch else { return due = [:] }
+        for transfer in topology.transfers where transfer.since == topology.epoch {
+            guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
+                transfer.stage != .announced
+            else { continue }
+            checkDrained(before, topology, scene)
+            if transfer.stage == .filling { noteDue(transfer.partition, topology, scene) }
+            if transfer.stage == .serving { checkFilled(transfer, topology, scene) }
+        }
+    }
+
+    private func checkDrained(_ before: Transfer, _ topology: Topology, _ scene: Scene) {
+        for holder in topology.holders(of: before.partition) {
+            let node = scene.cluster[Int(holder.rawValue)]
+            let flights = node.process?.shards.flatMap(\.plane.flights) ?? []
+            for (partition, epoch) in flights where partition == before.partition {
+                cases += 1
+                guard epoch < before.since else { continue }
+                scene.fail(
+                    self, "partition \(partition) goes on, and \(node.name) by epoch \(epoch)")
+            }
+        }
+    }
+
+    private func noteDue(_ partition: PartitionID, _ topology: Topology, _ scene: Scene) {
+        let keys = scene.history.keys.filter {
+            topology.partitioning.partition(of: $0.position) == partition
+        }
+        due[partition] = topology.placement.replicas(of: partition).flatMap { holder in
+            let disk = scene.cluster[Int(holder.rawValue)].disk
+            return keys.flatMap { key in
+                (scene.cluster.ledger.made[key] ?? [])
+                    .filter { disk.isDurable($0, of: key, orFor: []) }
+                    .map { Write(key: key, dot: $0, holder: holder) }
+            }
+        }
+    }
+
+    private func checkFilled(_ transfer: Transfer, _ topology: Topology, _ scene: Scene) {
+        guard let newcomer = transfer.newcomer else { return }
+        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
+        let node = scene.cluster[Int(newcomer.rawValue)]
+        for write in due[transfer.partition] ?? [] {
+            guard topology.standing(of: write.holder) == .member,
+                scene.damage.nodeCount(write.key, durableOnly: true) == 0
+            else {
+                scene.excuse(self, "a disk lost it")
+                continue
+            }
+            guard !scene.cluster.buried(key: write.key).contains(write.dot) else { continue }
+            cases += 1
+            guard !node.disk.isDurable(write.dot, of: write.key, orFor: []) else { continue }
+            let key = Text.show(write.key.bytes)
+            scene.fail(self, "\(node.name) is read without what node \(write.holder) had of \(key)")
+        }
+    }
+}

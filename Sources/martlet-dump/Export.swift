@@ -1,0 +1,106 @@
+internal import MartletClient
+internal import Platform
+
+/// Goes through all keys by `SCAN`, whose cursor is a position on the ring: it stays right through
+/// restarts and moves.
+struct Export {
+    let client: Martlet
+    let options: Options
+
+    private static let firstCursor = "0".storedBytes
+    private static let pageKeys = 500
+    /// A page ends with the key that makes it larger.
+    private static let pageBytes: Int64 = 8 << 20
+
+    func run(_ progress: inout Progress) async throws {
+        // No file is left behind for a wrong address.
+        let cluster = try await client.clusterID().storedBytes
+        var file = try DumpFile(options.path, for: options.resumes ? .continuing : .creating)
+        var page = DumpPage(
+            cluster: cluster, pattern: options.pattern.storedBytes, cursor: Self.firstCursor)
+        if options.resumes {
+            while let found = try file.readIfWhole() {
+                guard found.pattern == page.pattern else {
+                    throw Failure.failed("the dump was begun with --match '\(Key(found.pattern))'")
+                }
+                guard found.cluster == cluster else {
+                    throw Failure.failed("the dump was begun at another cluster")
+                }
+                page = found
+                progress.note(page)
+            }
+            try file.dropRest()
+        }
+        while !page.isLast {
+            let (next, names) = try await scan(from: page.cursor)
+            let groups = try await divide(names)
+            for (index, group) in groups.enumerated() {
+                page.keys = try await read(group)
+                if index == groups.count - 1 {
+                    (page.cursor, page.isLast) = (next, next == Self.firstCursor)
+                }
+                try file.append(page)
+                progress.note(page)
+            }
+        }
+    }
+
+    private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
+        var pipeline = Pipeline()
+        try pipeline.command(
+            words: ["SCAN", cursor, "COUNT", Self.pageKeys, "MATCH", options.pattern], isRead: true)
+        let (next, names) = try await client.insist(on: pipeline)[0].headAndList()
+        return (next, names.map { Key($0) })
+    }
+
+    /// One group at least.
+    private func divide(_ names: [Key]) async throws -> [[Key]] {
+        var pipeline = Pipeline()
+        for name in names { try pipeline.command(words: ["STRLEN", name], on: name, isRead: true) }
+        var groups: [[Key]] = [[]]
+        var bytes: Int64 = 0
+        for (name, response) in zip(names, try await client.insist(on: pipeline)) {
+            if bytes >= Self.pageBytes {
+                groups.append([])
+                bytes = 0
+            }
+            groups[groups.count - 1].append(name)
+            if case .integer(let size) = response { bytes += min(size, Self.pageBytes) }
+        }
+        return groups
+    }
+
+    /// Without those that have gone meanwhile.
+    private func read(_ names: [Key]) async throws -> [DumpedKey] {
+        var pipeline = Pipeline()
+        for name in names {
+            try pipeline.command(words: ["DGET", name], on: name, isRead: true)
+            try pipeline.command(words: ["PEXPIRETIME", name], on: name, isRead: true)
+        }
+        let responses = try await client.insist(on: pipeline)
+        return try names.enumerated().compactMap { index, name in
+            let (context, siblings) = try responses[2 * index].headAndList()
+            guard !siblings.isEmpty, case .integer(let deadlineMs) = responses[2 * index + 1],
+                deadlineMs != -2
+            else { return nil }
+            return DumpedKey(
+                name: name.bytes, context: context, deadlineMs: UInt64(clamping: deadlineMs),
+                siblings: siblings)
+        }
+    }
+}
+
+extension Response {
+    /// What `SCAN` and `DGET` answer.
+    fileprivate func headAndList() throws -> ([UInt8], [[UInt8]]) {
+        let strange = Failure.failed("the server does not answer as Martlet does")
+        guard case .bytes(let head) = items?.first, let list = items?.last?.items else {
+            throw strange
+        }
+        let values = try list.map { item in
+            guard case .bytes(let value) = item else { throw strange }
+            return value
+        }
+        return (head, values)
+    }
+}

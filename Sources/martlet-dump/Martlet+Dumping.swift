@@ -1,0 +1,35 @@
+internal import MartletClient
+internal import Platform
+
+extension Martlet {
+    /// Long enough for a node that has failed to be noticed.
+    private static let pausesMs = [100, 500, 1000, 2000, 4000, 8000]
+
+    func clusterID() async throws -> String {
+        let field = "cluster_id:"
+        do {
+            let info = try await with(timeout: .seconds(5)).command(
+                "INFO", "everything", isRead: true)
+            let line = info.text?.split(whereSeparator: \.isNewline).first { $0.hasPrefix(field) }
+            guard let line else { throw Failure.failed("the server is no node of Martlet") }
+            return String(line.dropFirst(field.count))
+        } catch let error as ClientError where error.code == .timedOut {
+            throw Failure.failed("\(error.message) (does a node take clients there? see --node)")
+        }
+    }
+
+    /// Sends commands that do no harm when they are repeated, until all of them succeed in one go.
+    func insist(on pipeline: Pipeline) async throws -> [Response] {
+        var pausesMs = Self.pausesMs[...]
+        while true {
+            let responses = try await execute(pipeline)
+            let errors = responses.compactMap { response -> ClientError? in
+                if case .error(let error) = response { error } else { nil }
+            }
+            guard let error = errors.first else { return responses }
+            guard error.isRetryable || error.outcome == .unknown, let pauseMs = pausesMs.popFirst()
+            else { throw error }
+            try await Task.sleep(for: .milliseconds(pauseMs))
+        }
+    }
+}
