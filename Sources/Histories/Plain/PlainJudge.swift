@@ -114,11 +114,12 @@ public struct PlainJudge {
         var (steps, options) = (roles(acts, .required), roles(acts, .possible) + remade(acts))
         if rules.keepsOrder { order(&steps) }
         options.sort { $0.call.calledNs < $1.call.calledNs }
-        var search = Explanation(PlainModel(rules: rules), steps: steps, options: options)
+        let hinted = acts.filter { $0.touchesDeadline && $0.record.mayUseFallbacks && !$0.isStrict }
+        let model = PlainModel(rules: rules, hintedDeadlineNs: hinted.map(\.record.calledNs).min())
+        var search = Explanation(model, steps: steps, options: options)
         var verdict = search.run()
         if case .none = verdict, options.contains(where: \.call.command.addsOnly) {
-            search = Explanation(
-                PlainModel(rules: rules), steps: steps, options: options, seesApart: true)
+            search = Explanation(model, steps: steps, options: options, seesApart: true)
             verdict = search.run()
         }
         switch verdict {

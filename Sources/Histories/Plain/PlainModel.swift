@@ -6,6 +6,8 @@
 struct PlainModel {
     let rules: JudgeRules
     var values = ValueTable()
+    /// Since when a change of the deadline may lie with a fallback, where majorities do not look.
+    var hintedDeadlineNs: Int64?
 
     /// What may have come of a command.
     struct Result {
@@ -48,12 +50,14 @@ struct PlainModel {
     }
 
     /// Whether what had expired for one command may be there for the next: it goes by another
-    /// clock.
+    /// clock, or another deadline has been handed over.
     func mayReturn(_ state: KeyState, after call: Call, saw seen: KeyState) -> Bool {
-        guard rules.toleranceMs > 0, seen.value == nil, state.value != nil,
-            let deadline = state.deadline
-        else { return false }
-        return deadline.narrowed(from: call.clockNs - rules.toleranceNs, to: .max) != nil
+        guard seen.value == nil, state.value != nil, let deadline = state.deadline else {
+            return false
+        }
+        if let hintedDeadlineNs, hintedDeadlineNs <= call.endNs { return true }
+        return rules.toleranceMs > 0
+            && deadline.narrowed(from: call.clockNs - rules.toleranceNs, to: .max) != nil
     }
 
     /// What is there after an effect, whichever way a deadline may have gone meanwhile.

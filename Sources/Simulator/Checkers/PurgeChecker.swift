@@ -1,5 +1,6 @@
 internal import Causality
 internal import Engine
+internal import Essentials
 internal import Objects
 internal import Placement
 internal import Records
@@ -36,6 +37,12 @@ final class PurgeChecker: Checker {
             }
         }
         guard let entry = returned else { return }
+        // A replica that has yet to purge it merges what others have, before it lets that expire.
+        if object.isExpired(nowMs: scene.cluster.now(node).wallMs),
+            scene.cluster[node].disk.isWritten(entry.dot, of: key, orFor: [])
+        {
+            return scene.excuse(self, "past its deadline, and not purged there yet")
+        }
         let name = scene.cluster[node].name
         scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")
     }
