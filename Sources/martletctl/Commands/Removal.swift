@@ -11,7 +11,7 @@ extension Command {
             replicas. Until that is done they are listed as lost; 'martletctl transfers' shows how
             far it is. With --plan, only says what that would mean, and what is in the way.
 
-            Name all that are lost at once: everybody else must answer. It takes a majority of the
+            Name all that are lost at once: partitions wait for others. It takes a majority of the
             voters. Who is up is not forgotten: stop it first, or have it leave ('martletctl help
             leave'). A node that was forgotten and comes back ends, and says why.
 
