@@ -32,6 +32,10 @@ public protocol AdminBackend: Sendable {
     func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport
     /// Gives up a member that is lost, and plans that another one gets what it held.
     func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport
+    /// Splits partitions until they are so many, and returns once that is made.
+    func split(into partitions: Int) throws(AdminError) -> TransferReport
+    /// Gives all keys so many replicas, and returns once that is planned.
+    func replicate(_ n: Int) throws(AdminError) -> TransferReport
     /// As `transfers`, with how good the goal is: that takes longer.
     func plan() throws(AdminError) -> TransferReport
     /// - Parameter plan: its number; nil for the one that this node knows.

@@ -43,6 +43,20 @@ extension AdminRouter {
         return .json(report.json)
     }
 
+    func answerPartitions(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
+        let partitions = try number("partitions", in: request.body)
+        let report = try backend.split(into: partitions)
+        log.info("an admin has split partitions", ["partitions": .integer(partitions)])
+        return .json(report.json)
+    }
+
+    func answerReplicas(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
+        let n = try number("n", in: request.body)
+        let report = try backend.replicate(n)
+        log.info("an admin has set the number of replicas", ["n": .integer(n)])
+        return .json(report.json)
+    }
+
     func answerOrder(
         _ order: MovePlan.Order, _ request: HTTPRequest
     ) throws(AdminError) -> HTTPResponse {
@@ -60,6 +74,13 @@ extension AdminRouter {
     func nodes(in body: [UInt8]) throws(AdminError) -> [String] {
         let nodes = try json(in: body)["nodes"]?.elements ?? []
         return nodes.map(word)
+    }
+
+    private func number(_ name: String, in body: [UInt8]) throws(AdminError) -> Int {
+        guard let number = try json(in: body)[name]?.integer else {
+            throw .refused("the body must be {\"\(name)\": …}")
+        }
+        return number
     }
 
     private func word(_ node: JSON) -> String {

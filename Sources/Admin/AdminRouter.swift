@@ -25,6 +25,8 @@ public import Settings
 ///     POST /v1/weigh      `{"node": 3, "weight": 200}` gives a member another weight
 ///     POST /v1/zone       `{"node": 3, "zone": "b"}` puts a member into another zone
 ///     POST /v1/replace    `{"node": 3, "by": 4}`: a member takes the place of one that is lost
+///     POST /v1/partitions `{"partitions": 512}` splits partitions until they are so many
+///     POST /v1/replicas   `{"n": 5}` gives all keys so many replicas
 ///     GET  /v1/plan       `TransferReport`, with all of `PlanReport`
 ///     POST /v1/commit     begins the plan; with `{"plan": 17}` only if it has that number
 ///     POST /v1/pause, /v1/resume, /v1/abort   likewise
@@ -69,6 +71,7 @@ public struct AdminRouter: Sendable {
         ("/v1/keyspaces", ["GET", "PUT", "DELETE"]),
         ("/v1/transfers", ["GET"]), ("/v1/leave", ["POST"]), ("/v1/weigh", ["POST"]),
         ("/v1/zone", ["POST"]), ("/v1/replace", ["POST"]), ("/v1/plan", ["GET"]),
+        ("/v1/partitions", ["POST"]), ("/v1/replicas", ["POST"]),
         ("/v1/commit", ["POST"]), ("/v1/pause", ["POST"]), ("/v1/resume", ["POST"]),
         ("/v1/abort", ["POST"]), ("/v1/remove", ["GET", "POST"]),
         ("/v1/forget", ["GET", "POST"]), ("/v1/recover", ["GET", "POST"]),
@@ -136,6 +139,8 @@ public struct AdminRouter: Sendable {
         case "/v1/keyspaces": return try answerKeyspaces(request, method)
         case "/v1/transfers": return .json(try backend.transfers().json)
         case "/v1/leave": return try answerLeave(request)
+        case "/v1/partitions": return try answerPartitions(request)
+        case "/v1/replicas": return try answerReplicas(request)
         case "/v1/weigh": return try answerWeigh(request)
         case "/v1/zone": return try answerZone(request)
         case "/v1/replace": return try answerReplace(request)

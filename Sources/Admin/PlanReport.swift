@@ -38,6 +38,7 @@ public struct PlanReport: Sendable {
         changes = topology.members.flatMap { member in
             Self.changes(of: member, plan).map { "node \(member.number) \($0)" }
         }
+        if let former = plan.formerN { changes.append("n goes from \(former) to \(topology.n)") }
         if goal.replicaCount < topology.n {
             changes.append("keys will have \(goal.replicaCount) of their \(topology.n) replicas")
         }

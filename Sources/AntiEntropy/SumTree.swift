@@ -142,6 +142,19 @@ public struct SumTree: Sendable, Equatable {
         leaves[leaf] = sum
     }
 
+    /// The trees of so many equal parts of the partition, in their order.
+    public func split(into count: Int) -> [SumTree] {
+        guard count > 1 else { return [self] }
+        let each = leaves.count / count
+        return (0..<count).map { part in
+            var tree = SumTree(isKnown: isKnown, scale: scale)
+            tree.cutMs = cutMs
+            tree.leaves = Array(leaves[part * each..<(part + 1) * each])
+            tree.total = sum(of: part * each..<(part + 1) * each, scale: scale)
+            return tree
+        }
+    }
+
     /// The same with fewer leaves.
     public func coarsened(to scale: Int) -> SumTree {
         guard scale < self.scale else { return self }

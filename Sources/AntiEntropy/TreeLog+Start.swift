@@ -46,8 +46,8 @@ extension TreeLog {
             numbers[loop] += 1
         }
         for partition in partitioning.all {
-            let loop = partition.index % loops
-            append(trees[partition.index], of: partition, to: &values[loop])
+            let loop = partitioning.shard(of: partition, among: loops)
+            append(trees[partition.index], of: partitioning.name(of: partition), to: &values[loop])
             if values[loop].count > recordSizeMax { write(loop) }
         }
         for loop in 0..<loops { write(loop) }
@@ -59,10 +59,12 @@ extension TreeLog {
     /// What a start writes where it drops all that partitions hold: it goes after what any loop has
     /// written.
     public static func dropping(
-        _ partitions: [PartitionID]
+        _ partitions: [PartitionID], _ partitioning: Partitioning
     ) -> WriteBatch.Change {
         var value: [UInt8] = []
-        for partition in partitions { append(SumTree(isKnown: true), of: partition, to: &value) }
+        for partition in partitions {
+            append(SumTree(isKnown: true), of: partitioning.name(of: partition), to: &value)
+        }
         return .put(.trees, key: key(loop: Int(UInt16.max), 0), value: value)
     }
 }

@@ -18,6 +18,9 @@ public import Placement
 //                 of the scale that the partition's tree has had since it was last written
 //       5 tree    as 2, with u8 its scale after the partition
 //
+// Partitions stand there by their names (`PartitionName`): what was written before a split is read
+// as what it says of the parts.
+//
 // 1 and 2, which know no scale, are read, and not written any more.
 //
 // Only what a loop wrote last counts, so its log is read in its order. A partition has one loop in
@@ -44,11 +47,11 @@ public enum TreeLog {
 
     /// Which leaf of all.
     public struct LeafName: Sendable, Hashable {
-        public var partition: UInt16
+        public var partition: PartitionName
         public var leaf: UInt16
 
-        public init(partition: Int, leaf: Int) {
-            self.partition = UInt16(partition)
+        public init(partition: PartitionName, leaf: Int) {
+            self.partition = partition
             self.leaf = UInt16(leaf)
         }
     }
@@ -69,14 +72,14 @@ public enum TreeLog {
         value.append(leavesKind)
         value.appendVarint(UInt64(leaves.count))
         for leaf in leaves {
-            value.appendLittleEndian(leaf.name.partition)
+            value.appendLittleEndian(leaf.name.partition.rawValue)
             value.appendLittleEndian(leaf.name.leaf)
             append(leaf.sum, to: &value)
         }
     }
 
     public static func append(
-        _ tree: SumTree, of partition: PartitionID, to value: inout [UInt8]
+        _ tree: SumTree, of partition: PartitionName, to value: inout [UInt8]
     ) {
         value.append(treeKind)
         value.appendLittleEndian(partition.rawValue)
@@ -91,7 +94,7 @@ public enum TreeLog {
     }
 
     public static func append(
-        cutMs: UInt64, of partition: PartitionID, to value: inout [UInt8]
+        cutMs: UInt64, of partition: PartitionName, to value: inout [UInt8]
     ) {
         value.append(cutKind)
         value.appendLittleEndian(partition.rawValue)
@@ -122,32 +125,40 @@ public enum TreeLog {
                 }
             case leavesKind:
                 for _ in 0..<(try reader.readCount()) {
-                    let partition = Int(try reader.readLittleEndian(UInt16.self))
+                    let parts = try readParts(&reader, partitioning)
                     let leaf = Int(try reader.readLittleEndian(UInt16.self))
                     let sum = try readSum(&reader)
-                    guard partition < partitioning.count else { throw .invalid("partition") }
-                    let count = Segments.count(of: partitioning, scale: trees[partition].scale)
-                    guard leaf < count else { throw .invalid("leaf") }
-                    trees[partition].set(sum, of: leaf, of: count)
+                    let count = Segments.count(of: partitioning, scale: trees[parts[0]].scale)
+                    guard leaf < count * parts.count else { throw .invalid("leaf") }
+                    trees[parts[leaf / count]].set(sum, of: leaf % count, of: count)
                 }
-            case coarseTreeKind:
-                let partition = Int(try reader.readLittleEndian(UInt16.self))
-                guard partition < partitioning.count else { throw .invalid("partition of a tree") }
-                trees[partition] = try readTree(&reader, partitioning, scale: 0)
-            case treeKind:
-                let partition = Int(try reader.readLittleEndian(UInt16.self))
-                let scale = Int(try reader.readByte())
-                guard partition < partitioning.count,
-                    scale <= Segments.scaleMax(of: partitioning)
-                else { throw .invalid("partition of a tree") }
-                trees[partition] = try readTree(&reader, partitioning, scale: scale)
+            case let kind where kind == coarseTreeKind || kind == treeKind:
+                let parts = try readParts(&reader, partitioning)
+                let scale = kind == treeKind ? Int(try reader.readByte()) : 0
+                let earlier = Partitioning(count: partitioning.count / parts.count)
+                guard scale <= Segments.scaleMax(of: earlier) else { throw .invalid("scale") }
+                let tree = try readTree(&reader, earlier, scale: scale)
+                for (index, part) in zip(parts, tree.split(into: parts.count)) {
+                    trees[index] = part
+                }
             case cutKind:
-                let partition = Int(try reader.readLittleEndian(UInt16.self))
-                guard partition < partitioning.count else { throw .invalid("partition of a cut") }
-                trees[partition].cutMs = try reader.readVarint()
+                let parts = try readParts(&reader, partitioning)
+                let cutMs = try reader.readVarint()
+                for index in parts { trees[index].cutMs = cutMs }
             default: throw .invalid("kind of a tree's record")
             }
         }
+    }
+
+    /// Reads the name of a partition, and returns the indices of its parts.
+    private static func readParts(
+        _ reader: inout ByteReader, _ partitioning: Partitioning
+    ) throws(DecodingError) -> [Int] {
+        let name = PartitionName(rawValue: try reader.readLittleEndian(UInt16.self))
+        guard let (partition, earlier) = partitioning.meaning(of: name),
+            partitioning.refines(earlier)
+        else { throw .invalid("partition") }
+        return partitioning.parts(of: partition, in: earlier).map(\.index)
     }
 
     private static func readTree(

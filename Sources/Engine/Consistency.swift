@@ -6,6 +6,8 @@ internal import PeerProtocol
 public struct Consistency: Sendable, Equatable {
     // Every request is moved a few times with them, so they are kept small.
     private var numbers: (r: UInt16, w: UInt16, pr: UInt16, pw: UInt16, dw: UInt16)
+    /// The n that the numbers were resolved under; 0 where they are meant whatever it is.
+    private var base: UInt16 = 0
     public var timeoutMs: UInt32
 
     public init(r: Int, w: Int, pr: Int = 0, pw: Int = 0, dw: Int = 0, timeoutMs: UInt32) {
@@ -49,7 +51,28 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// Whether one read can serve requests under both.
-    func readsLike(_ other: Consistency) -> Bool { r == other.r && pr == other.pr }
+    func readsLike(_ other: Consistency) -> Bool {
+        r == other.r && pr == other.pr && base == other.base
+    }
+
+    /// The same numbers, as meant for a cluster with this n.
+    func resolved(under n: Int) -> Consistency {
+        var resolved = self
+        resolved.base = UInt16(clamping: n)
+        return resolved
+    }
+
+    /// Where n has grown since they were resolved, as it may while a node stands still, as many more
+    /// are asked: quorums that had to meet then still do.
+    func raised(to replicas: Int) -> Consistency {
+        guard base > 0, replicas > base else { return self }
+        var raised = resolved(under: replicas)
+        let more = replicas - Int(base)
+        (raised.r, raised.w) = (r + more, w + more)
+        if pr > 0 { raised.pr += more }
+        if pw > 0 { raised.pw += more }
+        return raised
+    }
 
     /// As it travels with a forwarded request, with what is left of the time.
     func forPeer(timeoutMs: UInt32) -> PeerConsistency {
@@ -62,7 +85,8 @@ public struct Consistency: Sendable, Equatable {
     /// replica of everything, and its quorum is one.
     package func bounded(by replicas: Int) -> Consistency {
         let most = UInt16(clamping: replicas)
-        var bounded = self
+        var bounded = raised(to: replicas)
+        let numbers = bounded.numbers
         bounded.numbers = (
             min(max(numbers.r, 1), most), min(max(numbers.w, 1), most), min(numbers.pr, most),
             min(numbers.pw, most), min(numbers.dw, most)

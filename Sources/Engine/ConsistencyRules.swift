@@ -27,7 +27,7 @@ public struct ConsistencyRules: Sendable {
     public init(settings: Consistency, topology: Topology) {
         self.settings = settings
         keyspaces = topology.keyspaces
-        n = topology.n
+        n = topology.quorumBase
     }
 
     /// Whether it depends on the key.
@@ -73,7 +73,7 @@ extension Consistency {
 
     /// What `wanted` asks for where that says something.
     fileprivate func replaced(by wanted: ConsistencyOverride, n: Int) -> Consistency {
-        var result = replaced(by: wanted.quorums, n: n)
+        var result = replaced(by: wanted.quorums, n: n).resolved(under: n)
         if let timeoutMs = wanted.timeoutMs { result.timeoutMs = UInt32(clamping: timeoutMs) }
         return result
     }

@@ -21,6 +21,9 @@ public struct Preparation: Hashable, Sendable {
         self.epoch = epoch
         self.attempt = attempt
     }
+
+    /// Whether a node that serves by `topology` cannot tell what has come of it.
+    public func isOpen(at topology: Topology?) -> Bool { epoch > topology?.epoch ?? .max }
 }
 
 /// What a `TopologyAuthority` is told.

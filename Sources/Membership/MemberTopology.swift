@@ -38,6 +38,11 @@ public struct MemberTopology: Sendable {
         /// See whether this node stores anything later than the flush stamp, and apply `inspected`.
         /// That it stores nothing holds only once no client's write is under way: wait for that.
         case inspect(Preparation)
+        /// Store durably, before the effects that follow, that this node holds writes until it knows
+        /// what has come of the attempt; nil: that it does so no more.
+        case promise(Preparation?)
+        /// Tell whoever leads now, which may be this node, that it still does.
+        case remind(Preparation)
         /// Answer the authority that asked, which may be this node.
         case answer(Preparation, isEmpty: Bool, to: NodeNumber)
         /// Ask this peer for its topology.
@@ -51,19 +56,24 @@ public struct MemberTopology: Sendable {
         case foreignCluster(UniqueID)
         /// Two topologies with one epoch: two nodes decide, or one was restored from a backup.
         case sameEpoch(UInt64)
+        /// A later topology has a ring that the present one cannot have been split into.
+        case otherRing(UInt64)
 
         public var description: String {
             switch self {
             case .foreignCluster(let id): "a topology of another cluster arrived: \(id)"
             case .sameEpoch(let epoch): "two topologies have the epoch \(epoch)"
+            case .otherRing(let epoch): "the partitions of epoch \(epoch) are not this cluster's"
             }
         }
     }
 
     private struct Hold {
         let preparation: Preparation
-        let authority: NodeNumber
-        let deadlineNs: UInt64
+        /// Nil after a restart.
+        let authority: NodeNumber?
+        /// When it is given up, if it is not answered; else when the leader is reminded of it.
+        var deadlineNs: UInt64
         /// Whether writes are held for it: not as long as it may turn out that there is data.
         var isHolding = false
         var isAnswered = false
@@ -83,10 +93,18 @@ public struct MemberTopology: Sendable {
 
     /// - Parameter id: this node's.
     /// - Parameter topology: the newest one stored, if any.
-    public init(id: UniqueID, topology: Topology?, timing: TopologyTiming = TopologyTiming()) {
+    /// - Parameter promise: the one that was stored last. Where `isHoldingWrites`, the node is to
+    ///   begin with holding them.
+    public init(
+        id: UniqueID, topology: Topology?, promise: Preparation? = nil,
+        timing: TopologyTiming = TopologyTiming()
+    ) {
         self.id = id
         self.topology = topology
         self.timing = timing
+        guard let promise, promise.isOpen(at: topology) else { return }
+        hold = Hold(
+            preparation: promise, authority: nil, deadlineNs: 0, isHolding: true, isAnswered: true)
     }
 
     public var isHoldingWrites: Bool { hold?.isHolding ?? false }
@@ -108,9 +126,10 @@ public struct MemberTopology: Sendable {
         case .inspected(let preparation, let isEmpty):
             answer(preparation, isEmpty: isEmpty, into: &effects)
         case .released(let preparation):
+            // One about a later epoch says that the promised one has come about.
+            guard preparation.epoch <= epoch + 1 else { return }
             endHold(upTo: preparation.attempt, into: &effects)
-        case .ticked:
-            expireHold(now: now, into: &effects)
+        case .ticked: followUpHold(now: now, into: &effects)
         }
     }
 
@@ -125,6 +144,9 @@ public struct MemberTopology: Sendable {
         if received.clusterID != current.clusterID {
             effects.append(.report(.foreignCluster(received.clusterID)))
         } else if received.epoch > current.epoch {
+            guard received.continues(current) else {
+                return effects.append(.report(.otherRing(received.epoch)))
+            }
             adopt(received, into: &effects)
         } else if received == current {
             // The authority did not hear it the first time. It counts on members only.
@@ -170,8 +192,6 @@ public struct MemberTopology: Sendable {
             return
         }
         if let hold {
-            // Asked again: the hold is not prolonged, since its length is what the authority
-            // counts on.
             if hold.preparation == preparation, hold.isAnswered {
                 effects.append(.answer(preparation, isEmpty: true, to: node))
             }
@@ -179,7 +199,7 @@ public struct MemberTopology: Sendable {
         }
         hold = Hold(
             preparation: preparation, authority: node,
-            deadlineNs: now.monotonicNs + timing.holdNs, isHolding: isHoldingWrites)
+            deadlineNs: now.monotonicNs + timing.prepareNs, isHolding: isHoldingWrites)
         effects.append(.inspect(preparation))
     }
 
@@ -192,7 +212,10 @@ public struct MemberTopology: Sendable {
             effects.append(.holdWrites)
             return effects.append(.inspect(preparation))
         }
-        hold?.isAnswered = true
+        if isEmpty, hold?.isAnswered == false {
+            hold?.isAnswered = true
+            effects.append(.promise(preparation))
+        }
         effects.append(.answer(preparation, isEmpty: isEmpty, to: authority))
         if !isEmpty { endHold(upTo: preparation.attempt, into: &effects) }
     }
@@ -201,13 +224,17 @@ public struct MemberTopology: Sendable {
         lastEndedAttempt = max(lastEndedAttempt, attempt)
         guard let hold, hold.preparation.attempt <= attempt else { return }
         self.hold = nil
+        if hold.isHolding, hold.preparation.isOpen(at: topology) { effects.append(.promise(nil)) }
         if hold.isHolding { effects.append(.resumeWrites) }
     }
 
-    /// No decision came: the authority may be gone. It may have decided, so ask it.
-    private mutating func expireHold(now: Now, into effects: inout [Effect]) {
+    /// No decision came: the authority may be gone. It counts on nobody who has not answered.
+    private mutating func followUpHold(now: Now, into effects: inout [Effect]) {
         guard let hold, now.monotonicNs >= hold.deadlineNs else { return }
-        endHold(upTo: hold.preparation.attempt, into: &effects)
-        fetch(from: hold.authority, now: now, into: &effects)
+        guard hold.isAnswered else {
+            return endHold(upTo: hold.preparation.attempt, into: &effects)
+        }
+        self.hold?.deadlineNs = now.monotonicNs + timing.resendNs
+        effects.append(.remind(hold.preparation))
     }
 }

@@ -18,7 +18,7 @@ public struct MovePlan: Hashable, Sendable {
         case commit = 1
         case pause = 2
         case resume = 3
-        /// Members are to be what they were before it. The lost stay lost.
+        /// Members are to be what they were before it. The lost stay lost, and partitions split.
         case abort = 4
     }
 
@@ -31,20 +31,27 @@ public struct MovePlan: Hashable, Sendable {
     /// Who was to hold data before it, ascending; empty once it is aborted, and leads back there.
     public internal(set) var origin: [Capacity]
 
+    /// What n was before it; nil where it is the same.
+    public internal(set) var formerN: Int?
+
     public var isAborted: Bool { origin.isEmpty }
 }
 
 // The format of a plan. On disk and on the wire, in a topology and in a step to the next one. Never
 // reorder or reuse.
 //
-//     number (varint), state (1), moves (varint)
+//     number (varint), state (1; 0x80 more where n changes, which earlier releases refuse)
+//     where n changes: the former one (1)
+//     moves (varint)
 //     origin: count (varint), then for each its number (2, big-endian), weight (varint), zone
 //         (varint size and UTF-8)
 
 extension MovePlan {
+    private static let changesN: UInt8 = 0x80
+
     func encode(into bytes: inout [UInt8]) {
         bytes.appendVarint(number)
-        bytes.append(state.rawValue)
+        bytes += formerN.map { [state.rawValue | Self.changesN, UInt8($0)] } ?? [state.rawValue]
         bytes.appendVarint(UInt64(moves))
         bytes.appendVarint(UInt64(origin.count))
         for member in origin {
@@ -56,12 +63,16 @@ extension MovePlan {
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let number = try reader.readVarint()
-        guard let state = State(rawValue: try reader.readByte()) else { throw .invalid("plan") }
+        let marks = try reader.readByte()
+        let formerN = marks & Self.changesN == 0 ? nil : Int(try reader.readByte())
+        guard let state = State(rawValue: marks & ~Self.changesN),
+            (1...PlacementTable.replicasMax).contains(formerN ?? 1)
+        else { throw .invalid("plan") }
         let moves = try reader.readVarint()
         guard moves <= Partitioning.countMax * PlacementTable.replicasMax else {
             throw .invalid("moves")
         }
-        self.init(number: number, state: state, moves: Int(moves), origin: [])
+        self.init(number: number, state: state, moves: Int(moves), origin: [], formerN: formerN)
         for _ in 0..<(try reader.readCount(max: Topology.membersMax)) {
             let node = NodeNumber(rawValue: try reader.readBigEndian())
             let weight = Int(clamping: try reader.readVarint())

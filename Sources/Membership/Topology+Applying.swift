@@ -43,6 +43,8 @@ extension Topology {
             }
             next.lose(members.filter { $0.id == lost }.map(\.number))
             next.removeDeparted { _ in false }
+        case .split(let partitions): try next.split(into: partitions)
+        case .replicate(let n): try next.replicate(n)
         case .steer(let order, let number): try next.steer(order, plan: number)
         case .setKeyspace(let prefix, let quorums):
             next.keyspaces.set(prefix, quorums)
@@ -56,7 +58,7 @@ extension Topology {
         guard next != self || !isPlanned else { return self }
         guard next.members.contains(where: \.isStaying) else { throw .lastMemberCannotLeave }
         next.epoch += 1
-        let isAtOnce = clusterIsEmpty && movesVnodes(by: change)
+        let isAtOnce = clusterIsEmpty && movesVnodes(by: change) && !change.isAlwaysPlanned
         if isAtOnce {
             next.solvePlacement()
         } else if movesVnodes(by: change) {
@@ -116,9 +118,16 @@ extension Topology {
     /// after a flush. Where it is moved, each stage refuses those who have not heard of the one
     /// before: everybody who holds it has.
     mutating func noteFences(since earlier: Topology) {
-        let isWhole =
-            partitioning != earlier.partitioning || flushStamp != earlier.flushStamp
-        guard !isWhole else {
+        if partitioning != earlier.partitioning {
+            splitEpoch = epoch
+            fences = earlier.fences.flatMap {
+                repeatElement($0, count: partitioning.count / earlier.partitioning.count)
+            }
+            var same = earlier
+            same.split(into: partitioning, since: epoch)
+            return noteFences(since: same)
+        }
+        guard flushStamp == earlier.flushStamp else {
             return fences = Array(repeating: epoch, count: partitioning.count)
         }
         // Releases that move nothing go by the order as well.
@@ -176,7 +185,7 @@ extension Topology {
     /// From scratch, not near the present table: nothing has to be moved in an empty cluster, and
     /// a fresh placement mixes the peers best.
     private mutating func solvePlacement() {
-        placement = .solve(partitions: partitioning.count, n: n, members: capacities)
+        placement = .solve(partitioning, n: n, members: capacities)
         transfers = []
         goal = nil
         plan = nil

@@ -3,8 +3,9 @@ internal import Placement
 
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //
-//     version (1) = 7, or 6 without a plan, or 5 where nothing is moved, or 4 where all fences are
-//         the epoch besides, or 3 without lost members besides, or 2 without keyspaces besides
+//     version (1) = 8, or 7 where partitions were never split, or 6 without a plan besides, or 5
+//         where nothing is moved besides, or 4 where all fences are the epoch besides, or 3 without
+//         lost members besides, or 2 without keyspaces besides
 //     cluster id (16)
 //     epoch (8, big-endian)
 //     n (1)
@@ -19,7 +20,8 @@ internal import Placement
 //         ascending
 //         count of partitions on their way (varint), each (Transfer+Coding.swift), ascending
 //         0 (1) where nothing more is planned; else 1 (1) and who is to hold what in the end
-//     version 7: the plan (see MovePlan.swift)
+//     version 8: the epoch that last split partitions (varint); 1 (1) where there is a plan, else 0
+//     version 7, and 8 where there is one: the plan (see MovePlan.swift)
 //     placement (see PlacementTable+Coding.swift), to the end
 //
 // A topology is written as the oldest version that has room for it, so that members of the releases
@@ -31,7 +33,8 @@ internal import Placement
 // older one lacks; it refuses newer ones, since it cannot know what it would ignore.
 
 extension Topology {
-    static let version: UInt8 = 7
+    static let version: UInt8 = 8
+    private static let versionWithoutSplits: UInt8 = 7
     private static let versionWithoutPlan: UInt8 = 6
     private static let versionWithoutMoves: UInt8 = 5
     private static let versionWithoutFences: UInt8 = 4
@@ -53,8 +56,10 @@ extension Topology {
         let lost = members.filter(\.isLost)
         let leaving = members.filter(\.isLeaving)
         let version =
-            if plan != nil {
+            if splitEpoch > 0 {
                 Self.version
+            } else if plan != nil {
+                Self.versionWithoutSplits
             } else if isMoving {
                 Self.versionWithoutPlan
             } else if !fences.allSatisfy({ $0 == epoch }) {
@@ -86,6 +91,10 @@ extension Topology {
             bytes.append(goal == nil ? 0 : 1)
             goal?.encode(into: &bytes)
         }
+        if version >= 8 {
+            bytes.appendVarint(splitEpoch)
+            bytes.append(plan == nil ? 0 : 1)
+        }
         plan?.encode(into: &bytes)
         placement.encode(into: &bytes)
     }
@@ -110,13 +119,15 @@ extension Topology {
         let transfers = version >= 6 ? try Self.readTransfers(from: &reader) : []
         let hasGoal = version >= 6 ? try reader.readByte() == 1 : false
         let goal = hasGoal ? try PlacementTable(from: &reader) : nil
-        let plan = version >= 7 ? try MovePlan(from: &reader) : nil
+        let splitEpoch = version >= 8 ? try reader.readVarint() : 0
+        let hasPlan = version >= 8 ? try reader.readByte() == 1 : version == 7
+        let plan = hasPlan ? try MovePlan(from: &reader) : nil
         let placement = try PlacementTable(from: &reader)
         self.init(
             clusterID: clusterID, epoch: epoch, n: n, members: members, nextNumber: nextNumber,
             placement: placement, flushStamp: flushStamp, keyspaces: keyspaces,
             fences: runs ?? Array(repeating: epoch, count: placement.partitioning.count),
-            transfers: transfers, goal: goal, plan: plan)
+            splitEpoch: splitEpoch, transfers: transfers, goal: goal, plan: plan)
         if let defect { throw .invalid(defect) }
     }
 
@@ -187,10 +198,12 @@ extension Topology {
         }
         guard nextNumber.rawValue > previous else { return "next number" }
         let replicas = min(n, members.count)
-        guard isMoving ? placement.replicaCount <= n : placement.replicaCount == replicas else {
-            return "replica count"
-        }
+        let isBetween = isMoving && (plan != nil || placement.replicaCount <= n)
+        guard isBetween || placement.replicaCount == replicas else { return "replica count" }
         guard fences.count == partitioning.count else { return "fences" }
+        guard splitEpoch <= epoch, (splitEpoch > 0) == (partitioning.doublings > 0) else {
+            return "epoch of the split"
+        }
         let holders = placement.members + (goal?.members ?? [])
         guard holders.allSatisfy({ member($0) != nil }) else { return "a replica is not a member" }
         return transfersDefect ?? keyspaces.defect(n: n)

@@ -8,15 +8,7 @@ extension Topology {
     private static let transfersPerNodeMax = 32
 
     /// The partition's way to other replicas, where it is on one.
-    public func transfer(of partition: PartitionID) -> Transfer? {
-        var (low, high) = (0, transfers.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if transfers[middle].partition < partition { low = middle + 1 } else { high = middle }
-        }
-        return low < transfers.count && transfers[low].partition == partition
-            ? transfers[low] : nil
-    }
+    public func transfer(of partition: PartitionID) -> Transfer? { transfers.find(partition) }
 
     /// Everybody who is written to: the partition's replicas, and one that comes or goes.
     public func holders(of partition: PartitionID) -> [NodeNumber] {

@@ -29,7 +29,7 @@ extension Topology {
     mutating func aim(near table: PlacementTable) throws(TopologyRefusal) {
         let capacities = capacities
         guard !capacities.isEmpty else { throw .lastMemberCannotLeave }
-        goal = .solve(partitions: partitioning.count, n: n, members: capacities, previous: table)
+        goal = .solve(partitioning, n: n, members: capacities, previous: table)
         placement = placement.widened(to: max(placement.replicaCount, goal?.replicaCount ?? 0))
     }
 
@@ -44,10 +44,18 @@ extension Topology {
         } else {
             try aim(near: expectedPlacement)
         }
+        if case .split = change, !earlier.isMoving, movesLeft == 0, let table = goal,
+            table.replicaCount == placement.replicaCount
+        {
+            // The parts are shared out as well as they can be: there is nothing to commit.
+            return (placement, goal) = (table, nil)
+        }
         let origin = plan?.origin ?? []
+        let formerN = plan?.formerN ?? earlier.n
         plan = MovePlan(
             number: epoch, state: plan?.state == .paused ? .paused : isStaged ? .staged : .running,
-            moves: movesLeft, origin: origin.isEmpty ? earlier.capacities : origin)
+            moves: movesLeft, origin: origin.isEmpty ? earlier.capacities : origin,
+            formerN: formerN == n ? nil : formerN)
     }
 
     private func placement(with heir: NodeNumber, for lost: NodeNumber) -> PlacementTable {
@@ -80,6 +88,10 @@ extension Topology {
             members[index].isLeaving = false
             members[index].description.weight = earlier.weight
             members[index].description.zone = earlier.zone
+        }
+        n = aborted.formerN ?? n
+        if let defect = keyspaces.defect(n: n) {
+            throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
         }
         try aim(near: placement)
         plan = MovePlan(number: aborted.number, state: .running, moves: movesLeft, origin: [])

@@ -11,6 +11,8 @@ public import Placement
 /// Invariant: the members are ascending by number, below `nextNumber`, with different identities;
 /// the placement is over members only; no keyspace asks for more than `n` replicas.
 public struct Topology: Hashable, Sendable {
+    /// What n may be set to. More replicas than that cost more than they can ever save.
+    public static let replicasRange = 1...9
     /// Bounds what a topology costs to send. The solver takes about a second for so many.
     public static let membersMax = 1000
 
@@ -18,7 +20,7 @@ public struct Topology: Hashable, Sendable {
     /// The version of the topology: 1 for a new cluster, one more with every change.
     public internal(set) var epoch: UInt64
     /// Replicas of every key, when there are so many members.
-    public let n: Int
+    public internal(set) var n: Int
     public internal(set) var members: [Member]
     /// The number for the next member that joins.
     public internal(set) var nextNumber: NodeNumber
@@ -30,6 +32,9 @@ public struct Topology: Hashable, Sendable {
     /// By partition: the epoch that last gave it to other replicas, or dropped what it held. Who
     /// goes by another one is not served: see `PlacementView`.
     public internal(set) var fences: [UInt64]
+    /// The epoch that last split partitions; 0 where none has. Requests on keys pass it, but what is
+    /// said of a partition as a whole means something else on either side.
+    public internal(set) var splitEpoch: UInt64 = 0
     /// Partitions on their way to other replicas. Ascending.
     public internal(set) var transfers: [Transfer] = []
     /// Who is to hold what in the end; nil where that is who holds it.
@@ -101,6 +106,10 @@ public struct Topology: Hashable, Sendable {
     public var activeMembers: [Member] { members.filter { !$0.isLost } }
 
     public var partitioning: Partitioning { placement.partitioning }
+
+    /// What `QUORUM` and `ALL` are parts of: the former n until the last partition has given up the
+    /// replicas that a lower one does without.
+    public var quorumBase: Int { max(n, placement.replicaCount) }
 
     /// Partitions that the node holds, and others, too.
     public func partitions(sharedBy node: NodeNumber) -> [PartitionID] {

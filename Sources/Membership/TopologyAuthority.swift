@@ -10,11 +10,10 @@ public import Essentials
 /// are empty the change is committed, and members let writes go on when they adopt it. When one
 /// has data, all are released, and the change is a plan of who is to hold what; that is carried
 /// out step by step (`Topology.movingOn`), by what members tell of their progress. When one has
-/// not answered in time the change is refused. A member that does not hear the decision lets
-/// writes go on after `TopologyTiming.holdNs`: what it then takes under the old placement, if
-/// the change was appended in time and committed only after that, stays where it was written.
-/// That needs a leader that is lost, or cut off, between asking and committing in an empty
-/// cluster, and one that commits its entry seconds later.
+/// not answered in time the change is refused. A member that has said that it is empty holds writes
+/// until it hears the decision, past a restart as well: what it took under the old placement would
+/// stay where nobody reads it. So it says the same to whoever leads, again and again, and is
+/// released by the first leader who knows that the change will never be made.
 ///
 /// A flush is committed at once. It is answered when all members have adopted it, or after a
 /// time-out with the names of those that have not: these adopt it when they are back, before they
@@ -112,6 +111,7 @@ public struct TopologyAuthority: Sendable {
         case .proposed(let id, let change):
             enqueue(Proposal(id: id, change: change), into: &effects)
         case .prepared(let node, let preparation, let isEmpty):
+            if isEmpty, isGivenUp(preparation) { effects.append(.release(node, preparation)) }
             notePrepared(node, preparation, isEmpty: isEmpty, now: now, into: &effects)
         case .progressed(let node, let told):
             if progress.updateValue(told, forKey: node) != told { mayMoveOn = true }
@@ -161,12 +161,11 @@ public struct TopologyAuthority: Sendable {
         try topology.applying(change, clusterIsEmpty: false, isStaged: settleNs != 0)
     }
 
-    /// The cluster holds data: the change is planned, once all members that are there are known to
-    /// understand plans. Those of earlier releases do not answer.
+    /// The cluster may hold data: the change is planned, once all members that are there are known
+    /// to understand plans. Those of earlier releases do not answer.
     private mutating func consult(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
-        holdsData = true
         work = .idle
         do {
             let outcome = try planned(proposal.change)
@@ -228,7 +227,8 @@ public struct TopologyAuthority: Sendable {
     private mutating func start(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
-        if topology.movesVnodes(by: proposal.change), holdsData || topology.isMoving {
+        let isPlanned = holdsData || topology.isMoving || proposal.change.isAlwaysPlanned
+        if isPlanned, topology.movesVnodes(by: proposal.change) {
             return consult(proposal, now: now, into: &effects)
         }
         do {
@@ -285,6 +285,19 @@ public struct TopologyAuthority: Sendable {
         for node in nodes { effects.append(.prepare(node, preparation)) }
     }
 
+    /// Whether nothing will ever come of the attempt. All that earlier terms will ever commit is
+    /// committed before an authority begins; of later ones it knows nothing.
+    private func isGivenUp(_ preparation: Preparation) -> Bool {
+        guard preparation.attempt <= lastAttempt, preparation.epoch > topology.epoch else {
+            return false
+        }
+        switch work {
+        case .idle, .consulting, .flushing: return true
+        case .preparing(_, let current, _, _, _): return current != preparation
+        case .committing: return false
+        }
+    }
+
     private mutating func notePrepared(
         _ node: NodeNumber, _ answered: Preparation, isEmpty: Bool, now: Now,
         into effects: inout [AuthorityEffect]
@@ -296,6 +309,7 @@ public struct TopologyAuthority: Sendable {
             now.monotonicNs < deadline
         else { return }
         guard isEmpty else {
+            holdsData = true
             release(preparation, into: &effects)
             return consult(proposal, now: now, into: &effects)
         }

@@ -16,6 +16,8 @@ internal import Placement
 //     9 rezone           id (16), zone (varint size and UTF-8)
 //     10 replace         id of the lost member (16), id of the other one (16)
 //     11 steer           order (1), plan (varint)
+//     12 split           partitions (varint)
+//     13 replicate       n (varint)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -32,6 +34,8 @@ extension TopologyChange {
         case rezone = 9
         case replace = 10
         case steer = 11
+        case split = 12
+        case replicate = 13
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -72,6 +76,12 @@ extension TopologyChange {
         case .steer(let order, let plan):
             bytes += [Kind.steer.rawValue, order.rawValue]
             bytes.appendVarint(plan)
+        case .split(let partitions):
+            bytes.append(Kind.split.rawValue)
+            bytes.appendVarint(UInt64(clamping: partitions))
+        case .replicate(let n):
+            bytes.append(Kind.replicate.rawValue)
+            bytes.appendVarint(UInt64(clamping: n))
         case .forget(let ids):
             bytes.append(Kind.forget.rawValue)
             bytes.appendVarint(UInt64(ids.count))
@@ -111,6 +121,8 @@ extension TopologyChange {
                 throw .invalid("order")
             }
             self = .steer(order, plan: try reader.readVarint())
+        case .split: self = .split(partitions: Int(clamping: try reader.readVarint()))
+        case .replicate: self = .replicate(n: Int(clamping: try reader.readVarint()))
         case .forget:
             var ids: [UniqueID] = []
             for _ in 0..<(try reader.readCount(max: Self.forgottenMax)) {

@@ -18,6 +18,10 @@ public enum TopologyChange: Hashable, Sendable {
     case rezone(UniqueID, zone: String)
     /// Forgets a member, and gives what it held to another one, as far as weights and zones allow.
     case replace(UniqueID, by: UniqueID)
+    /// Splits all partitions, so that they are so many. No data moves for that.
+    case split(partitions: Int)
+    /// Every key is to have so many replicas.
+    case replicate(n: Int)
     /// For the plan with this number, and no other.
     case steer(MovePlan.Order, plan: UInt64)
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
@@ -27,6 +31,17 @@ public enum TopologyChange: Hashable, Sendable {
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
+
+    /// Whether it is planned even where there is no data: members of earlier releases must be found
+    /// out before, and only a plan asks them.
+    var isAlwaysPlanned: Bool {
+        switch self {
+        case .split, .replicate: true
+        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
+            .setKeyspace, .unsetKeyspace:
+            false
+        }
+    }
 
     /// Whom this change gives up: they cannot be asked.
     public var forgotten: [UniqueID] {
@@ -39,7 +54,7 @@ extension Topology {
     /// Whether vnodes move.
     public func movesVnodes(by change: TopologyChange) -> Bool {
         switch change {
-        case .join, .leave, .weigh, .rezone: true
+        case .join, .leave, .weigh, .rezone, .split, .replicate: true
         case .forget, .replace:
             holders.contains { number in
                 member(number).map { change.forgotten.contains($0.id) } ?? false
@@ -58,6 +73,8 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     /// Numbers are never reused, and all are used up.
     case numbersUsedUp
     case keyspaceInvalid(String)
+    /// The number of partitions, or n.
+    case shapeInvalid(String)
     /// Of who wants a flush.
     case clockWrong
     case noPlan
@@ -69,7 +86,8 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     public var description: String {
         switch self {
         case .memberUnknown(let id): "no member has the id \(id)"
-        case .memberInvalid(let defect), .keyspaceInvalid(let defect): defect
+        case .memberInvalid(let defect), .keyspaceInvalid(let defect), .shapeInvalid(let defect):
+            defect
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "
                 + "try again"

@@ -30,6 +30,8 @@ public struct TopologyStep: Hashable, Sendable {
     fileprivate var keyspaces: Keyspaces?
     fileprivate var placement: Placement
     fileprivate var moves: Moves
+    /// Nil when it is the same.
+    fileprivate var n: Int?
 
     /// What is different about partitions on their way.
     fileprivate struct Moves: Hashable {
@@ -76,6 +78,7 @@ public struct TopologyStep: Hashable, Sendable {
             keyspaces: later.keyspaces == earlier.keyspaces ? nil : later.keyspaces,
             placement: Self.placement(from: earlier.placement, to: later.placement),
             moves: Self.moves(from: earlier, to: later))
+        n = later.n == earlier.n ? nil : later.n
     }
 
     private static func moves(from earlier: Topology, to later: Topology) -> Moves {
@@ -117,6 +120,7 @@ extension Topology {
         next.epoch = step.epoch
         next.nextNumber = step.nextNumber
         next.flushStamp = step.flushStamp
+        next.n = step.n ?? n
         next.members.removeAll { step.removed.contains($0.number) }
         for member in step.changed {
             if let index = next.index(of: member.number) {
@@ -129,6 +133,7 @@ extension Topology {
         if let keyspaces = step.keyspaces { next.keyspaces = keyspaces }
         guard let table = step.placement.applied(to: placement) else { return nil }
         next.placement = table
+        guard next.continues(self) else { return nil }
         next.applyMoves(step.moves)
         next.noteFences(since: self)
         return next.defect == nil ? next : nil
@@ -166,8 +171,9 @@ extension TopologyStep.Placement {
 
 // The format of a step. On disk and on the wire, as a command of the log. Never reorder or reuse.
 //
-//     version (1) = 0x83, or 0x82 where the plan is the same, or 0x81 where nothing about moves is
-//         different, and no member leaves: a topology that stands there whole begins below 0x80
+//     version (1) = 0x84, or 0x83 where n is the same, or 0x82 where the plan is, too, or 0x81 where
+//         nothing about moves is different, and no member leaves: a topology that stands there whole
+//         begins below 0x80
 //     epoch that it goes on from, its own, next number, flush stamp (4 varints)
 //     members that are new or different: count (varint), then each, and (1) 1 where it is lost, and
 //         2 more where it leaves
@@ -183,9 +189,11 @@ extension TopologyStep.Placement {
 //         goal: 0 (1) when it is the same, 1 (1) when there is none, or 2 (1), then the whole table
 //             or, under a plan, 3 (1), then how it differs from the placement, written as that is
 //     version 0x83: the plan (see MovePlan.swift)
+//     version 0x84: n (1). It changes with the plan only
 
 extension TopologyStep {
-    private static let version: UInt8 = 0x83
+    private static let version: UInt8 = 0x84
+    private static let versionWithoutN: UInt8 = 0x83
     private static let versionWithoutPlan: UInt8 = 0x82
     private static let versionWithoutMoves: UInt8 = 0x81
 
@@ -195,7 +203,7 @@ extension TopologyStep {
     public func encode(into bytes: inout [UInt8]) {
         let isAboutMoves = moves != Moves() || changed.contains(where: \.isLeaving)
         let oldest = isAboutMoves ? Self.versionWithoutPlan : Self.versionWithoutMoves
-        bytes.append(moves.plan == nil ? oldest : Self.version)
+        bytes.append(moves.plan == nil ? oldest : n == nil ? Self.versionWithoutN : Self.version)
         for number in [base, epoch, UInt64(nextNumber.rawValue), flushStamp] {
             bytes.appendVarint(number)
         }
@@ -211,6 +219,7 @@ extension TopologyStep {
         placement.encode(into: &bytes)
         if isAboutMoves { moves.encode(into: &bytes) }
         moves.plan?.encode(into: &bytes)
+        if let n, moves.plan != nil { bytes.append(UInt8(n)) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodingError) {
@@ -241,7 +250,8 @@ extension TopologyStep {
             keyspaces: try reader.readByte() == 0 ? nil : try Keyspaces(from: &reader),
             placement: try Self.readPlacement(from: &reader),
             moves: version >= Self.versionWithoutPlan ? try Moves(from: &reader) : Moves())
-        if version == Self.version { moves.plan = try MovePlan(from: &reader) }
+        if version >= Self.versionWithoutN { moves.plan = try MovePlan(from: &reader) }
+        if version >= Self.version { n = Int(try reader.readByte()) }
     }
 
     fileprivate static func readPlacement(

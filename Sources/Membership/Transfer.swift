@@ -44,6 +44,17 @@ public struct Transfer: Hashable, Sendable {
         self.since = since
     }
 
+    /// The ways of its partition's parts.
+    ///
+    /// - Parameter since: the epoch at which their stage begins.
+    public func split(
+        into finer: Partitioning, from earlier: Partitioning, since: UInt64
+    ) -> [Transfer] {
+        finer.parts(of: partition, in: earlier).map {
+            Transfer(partition: $0, newcomer: newcomer, leaver: leaver, stage: stage, since: since)
+        }
+    }
+
     /// Whether others are yet to be read; else the companion is about to drop what it has.
     public var isCopying: Bool { stage == .announced || stage == .filling }
 
@@ -55,6 +66,18 @@ public struct Transfer: Hashable, Sendable {
 
     /// Who looks whether all that others hold of the partition is there.
     public var verifier: NodeNumber? { newcomer ?? leaver }
+}
+
+extension [Transfer] {
+    /// The partition's, among transfers that ascend by partition.
+    public func find(_ partition: PartitionID) -> Transfer? {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if self[middle].partition < partition { low = middle + 1 } else { high = middle }
+        }
+        return low < count && self[low].partition == partition ? self[low] : nil
+    }
 }
 
 /// What a member tells of its part in moving partitions.

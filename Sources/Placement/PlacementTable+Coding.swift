@@ -3,20 +3,23 @@ public import Essentials
 // The format of a placement table. On disk (inside the topology) and on the wire. Never reorder or
 // reuse.
 //
-//     version (1) = 1, or 2 where some partition has fewer replicas than others
+//     version (1) = 1, or 2 where some partition has fewer replicas than others, or 3 where
+//         partitions have been split
 //     log2 of the partition count (1)
+//     version 3: how often that was doubled since the cluster was founded (1)
 //     replicas of a partition (1)
 //     node count (varint), then each node's number (2, big-endian), ascending
 //     for each partition, for each place: index among these nodes
 //         (1 byte where there are at most 256 nodes, else 2, big-endian)
 //
-// In version 2 an index as great as the number of nodes stands for nobody, after all others of its
-// partition, and fits one byte where there are less than 256 nodes.
+// From version 2 on an index as great as the number of nodes stands for nobody, after all others of
+// its partition, and fits one byte where there are less than 256 nodes.
 //
 // A reader takes every version up to its own and refuses newer ones.
 
 extension PlacementTable {
-    static let version: UInt8 = 2
+    static let version: UInt8 = 3
+    private static let versionWithoutSplits: UInt8 = 2
     private static let versionWithoutVacancies: UInt8 = 1
 
     /// Whether an index fits one byte.
@@ -26,9 +29,11 @@ extension PlacementTable {
 
     public func encode(into bytes: inout [UInt8]) {
         let members = members
-        let version = hasVacancies ? Self.version : Self.versionWithoutVacancies
+        let oldest = hasVacancies ? Self.versionWithoutSplits : Self.versionWithoutVacancies
+        let version = partitioning.doublings > 0 ? Self.version : oldest
         bytes.append(version)
         bytes.append(UInt8(partitioning.count.trailingZeroBitCount))
+        if version >= 3 { bytes.append(UInt8(partitioning.doublings)) }
         bytes.append(UInt8(replicaCount))
         bytes.appendVarint(UInt64(members.count))
         let numberMax = Int(members.last?.rawValue ?? 0)
@@ -49,10 +54,10 @@ extension PlacementTable {
         let version = try reader.readByte()
         guard (1...Self.version).contains(version) else { throw .unknownVersion(version) }
         let bits = try reader.readByte()
-        guard bits < 16, Partitioning.isValid(count: 1 << Int(bits)) else {
-            throw .invalid("partition count")
-        }
-        let partitioning = Partitioning(count: 1 << Int(bits))
+        let (count, doublings) = (1 << Int(bits), version >= 3 ? Int(try reader.readByte()) : 0)
+        guard Partitioning.isValid(count: count), Partitioning.isValid(count: count >> doublings)
+        else { throw .invalid("partition count") }
+        let partitioning = Partitioning(count: count >> doublings).split(into: count)
         let replicaCount = Int(try reader.readByte())
         guard (1...Self.replicasMax).contains(replicaCount) else { throw .invalid("replicas") }
         let members = try Self.readMembers(from: &reader)

@@ -34,15 +34,20 @@ extension PlacementTable {
     public static func solve(
         partitions: Int, n: Int, members: [Capacity], previous: PlacementTable? = nil
     ) -> PlacementTable {
-        invariant(
-            Partitioning.isValid(count: partitions) && 1...replicasMax ~= n,
-            "no table has \(partitions) partitions on \(n) replicas")
+        invariant(Partitioning.isValid(count: partitions), "no table has \(partitions) partitions")
+        return solve(Partitioning(count: partitions), n: n, members: members, previous: previous)
+    }
+
+    /// The same for a ring that may have been split.
+    public static func solve(
+        _ partitioning: Partitioning, n: Int, members: [Capacity], previous: PlacementTable? = nil
+    ) -> PlacementTable {
+        invariant(1...replicasMax ~= n, "no table has \(n) replicas")
         invariant(
             members.contains { $0.weight > 0 } && Set(members.map(\.node)).count == members.count,
             "members that nothing can be dealt out to")
         let problem = PlacementProblem(
-            partitioning: Partitioning(count: partitions), n: n, members: members,
-            previous: previous)
+            partitioning: partitioning, n: n, members: members, previous: previous)
         let owned = problem.ownership
         let complete = PlacementFlow.nearest(problem, owned: owned)
         var kept = PlacementDraft(problem)

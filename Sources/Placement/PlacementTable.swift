@@ -70,6 +70,19 @@ public struct PlacementTable: Hashable, Sendable {
         return PlacementTable(partitioning: partitioning, replicaCount: count, nodes: rows)
     }
 
+    /// The table in which the parts of each partition have its replicas.
+    ///
+    /// - Precondition: `finer.refines(partitioning)`.
+    public func split(into finer: Partitioning) -> PlacementTable {
+        invariant(finer.refines(partitioning), "no split of this ring")
+        let parts = finer.count / partitioning.count
+        let rows = finer.all.flatMap { partition in
+            let start = partition.index / parts * replicaCount
+            return nodes[start..<start + replicaCount]
+        }
+        return PlacementTable(partitioning: finer, replicaCount: replicaCount, nodes: rows)
+    }
+
     // MARK: Lookups
 
     /// The primaries of `partition`, the first place first.

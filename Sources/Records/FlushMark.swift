@@ -29,7 +29,7 @@ public struct FlushMark: Sendable, Equatable {
     ) -> [PartitionID] {
         let done = marks.filter { $0.stamp >= stamp }
         return partitioning.all.filter { partition in
-            !done.contains { partition.index % $0.shards == $0.shard }
+            !done.contains { partitioning.shard(of: partition, among: $0.shards) == $0.shard }
         }
     }
 

@@ -7,7 +7,7 @@ public import Placement
 //
 //     key    u8   kind, 1
 //            u16  target: the node's number (big endian)
-//            u16  partition (big endian)
+//            u16  name of the partition (big endian)
 //     value  u8   format version, 2
 //            varint  records
 //            varint  bytes, of keys and values
@@ -46,7 +46,7 @@ public enum HintRecord {
     // MARK: Accounts
 
     /// The key of the account of what `target` misses in a partition.
-    public static func accountKey(_ target: NodeNumber, _ partition: PartitionID) -> [UInt8] {
+    public static func accountKey(_ target: NodeNumber, _ partition: PartitionName) -> [UInt8] {
         var bytes = [accountKind]
         bytes.appendBigEndian(target.rawValue)
         bytes.appendBigEndian(partition.rawValue)
@@ -56,11 +56,11 @@ public enum HintRecord {
     /// The node and the partition that an account is about.
     public static func parseAccountKey(
         _ bytes: [UInt8]
-    ) throws(DecodingError) -> (target: NodeNumber, partition: PartitionID) {
+    ) throws(DecodingError) -> (target: NodeNumber, partition: PartitionName) {
         var reader = ByteReader(bytes)
         guard try reader.readByte() == accountKind else { throw .invalid("kind of record") }
         let target = NodeNumber(rawValue: try reader.readBigEndian())
-        let partition = PartitionID(rawValue: try reader.readBigEndian())
+        let partition = PartitionName(rawValue: try reader.readBigEndian())
         try reader.finish()
         return (target, partition)
     }

@@ -21,7 +21,9 @@ public import Placement
 //     key "flush-begun"     u64 (big endian): the stamp of the last flush that came here
 //     key "flush-mark" …    see `FlushMark`
 //     key "restored"        the topology of the cluster whose backup this directory began with
-//     key "gap" u16 (big endian)  present: this node has lost something of the partition
+//     key "gap" u16 (big endian)  present: this node has lost something of the partition of this name
+//     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty cluster:
+//                           writes are held until it is known whether it was made
 
 /// Names of the records that a node keeps about itself, in `Family.meta`.
 public enum NodeFactKey {
@@ -37,6 +39,7 @@ public enum NodeFactKey {
     public static let founding = Array("founding".utf8)
     public static let foreignCluster = Array("foreign-cluster".utf8)
     public static let flushBegun = Array("flush-begun".utf8)
+    public static let promise = Array("promise".utf8)
     public static let restored = Array("restored".utf8)
     public static let raftBallot = Array("raft-ballot".utf8)
     public static let raftSnapshot = Array("raft-snapshot".utf8)
@@ -44,7 +47,7 @@ public enum NodeFactKey {
     /// Sorts before all gaps, and is none.
     public static let gaps = Array("gap".utf8)
 
-    public static func gap(_ partition: PartitionID) -> [UInt8] {
+    public static func gap(_ partition: PartitionName) -> [UInt8] {
         var key = gaps
         key.appendBigEndian(partition.rawValue)
         return key
@@ -54,9 +57,10 @@ public enum NodeFactKey {
     public static let gapsEnd = gaps + [0xFF, 0xFF, 0xFF]
 
     /// Of which partition the record tells; nil where it tells of none.
-    public static func gap(in key: [UInt8]) -> PartitionID? {
+    public static func gap(in key: [UInt8]) -> PartitionName? {
         guard key.count == gaps.count + 2, key.starts(with: gaps) else { return nil }
-        return PartitionID(rawValue: UInt16(key[key.count - 2]) << 8 | UInt16(key[key.count - 1]))
+        return PartitionName(
+            rawValue: UInt16(key[key.count - 2]) << 8 | UInt16(key[key.count - 1]))
     }
 
     /// Sorts before all entries of the log, and is none.

@@ -83,7 +83,7 @@ extension Cluster {
 
     /// The nodes that should hold a key.
     func replicas(of key: ObjectKey) -> [Int] {
-        replicas(of: sharding.partitioning.partition(of: key.position))
+        replicas(of: partitioning.partition(of: key.position))
     }
 
     func replicas(of partition: PartitionID) -> [Int] {

@@ -13,12 +13,13 @@ extension Cluster {
         of key: ObjectKey, _ wanted: ConsistencyOverride, at index: Int
     ) -> (consistency: Consistency, isUnderKeyspace: Bool) {
         let shard = sharding(of: index).shard(of: key.position)
-        let all = self[index].process?.shards[shard].topology.keyspaces.all ?? []
+        let topology = self[index].process?.shards[shard].topology
+        let (all, n) = (topology?.keyspaces.all ?? [], topology?.quorumBase ?? options.n)
         let keyspace = all.filter { key.bytes.starts(with: $0.prefix) }
             .max { $0.prefix.count < $1.prefix.count }
         func number(_ name: Quorums.Name, else setting: Int) -> Int {
             let said = [wanted.quorums[name], keyspace?.quorums[name]]
-            return said.lazy.compactMap { $0?.count(of: self.options.n) }.first ?? setting
+            return said.lazy.compactMap { $0?.count(of: n) }.first ?? setting
         }
         let settings = options.consistency
         let consistency = Consistency(

@@ -57,7 +57,7 @@ extension Cluster {
             shards: shards,
             control: ControlPlane(
                 id: self[index].description.id, topology: topology, consensus: facts.consensus,
-                seed: random.next(), settings: options.control),
+                promise: facts.promise, seed: random.next(), settings: options.control),
             detector: FailureDetector(
                 node: self[index].number, incarnation: machineNow(index).wallMs,
                 seed: random.next()),
@@ -67,6 +67,7 @@ extension Cluster {
                 rememberedNs: self[index].clockMarkNs),
             book: mail.book(index, topology))
         agreement.noteStart(of: index, facts.consensus)
+        if facts.promise?.isOpen(at: topology) ?? false { governance.holdWrites(true, at: index) }
         governance.control(.ticked, at: index)
         governance.tickDetector(index)
         tellOfDisk(index)
@@ -84,7 +85,7 @@ extension Cluster {
             let accounts = self[index].disk.hintAccounts(shard: shard, of: sharding)
             post(.hintsFound(accounts), to: index, shard: shard)
             post(.treesFound(trees), to: index, shard: shard)
-            let gaps = self[index].disk.gaps.filter { $0.index % shards == shard }
+            let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
             if !gaps.isEmpty { post(.gapsFound(gaps), to: index, shard: shard) }
         }
     }

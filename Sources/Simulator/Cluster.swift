@@ -67,7 +67,6 @@ final class Cluster {
     static let wallStartMs: UInt64 = 1_000_000
 
     let options: Options
-    let sharding: Sharding
     /// Who should hold what.
     var placement: PlacementTable
     /// All that some node has served by, ascending.
@@ -118,8 +117,6 @@ final class Cluster {
         self.options = options
         weather = options.weather
         random = SeededRandom(seed: options.seed)
-        sharding = Sharding(
-            shards: options.shards, partitioning: Partitioning(count: options.partitions))
         let topology = try TopologyStore.shared.topology(options)
         placement = topology.placement
         for index in 1...options.nodes {
@@ -198,9 +195,13 @@ final class Cluster {
     /// The time of a clock that is right, in ms.
     var trueMs: UInt64 { Self.wallStartMs + timeNs / 1_000_000 }
 
-    /// How a node deals keys out to its loops.
+    var partitioning: Partitioning { placement.partitioning }
+
+    /// How a node deals keys out to its loops, by the topology that it has stored.
     func sharding(of index: Int) -> Sharding {
-        Sharding(shards: shardCount(index), partitioning: sharding.partitioning)
+        Sharding(
+            shards: shardCount(index),
+            partitioning: self[index].disk.facts.topology?.partitioning ?? partitioning)
     }
 
     /// The loops that a node has, or will have when it starts.

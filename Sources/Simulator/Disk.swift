@@ -64,6 +64,8 @@ struct Disk {
         var topology: Topology?
         /// The stamp of the last flush that the topology has told of.
         var flushBegun: UInt64 = 0
+        /// What the node holds writes for.
+        var promise: Preparation?
         /// What the node has agreed to with the others.
         var consensus = RaftStored.empty
         /// As of the last clean stop.
@@ -117,14 +119,15 @@ struct Disk {
             written.apply(RecordKey.deletion(of: partition, partitioning))
         }
         written[.hints] = written[.hints].filter { key, _ in
-            let account = try? HintRecord.parseAccountKey(key).partition
+            let account = (try? HintRecord.parseAccountKey(key).partition)
+                .flatMap { partitioning.partitions(named: $0).first }
             let hint = try? HintRecord.parseKey(key).position
             guard let partition = account ?? hint.map(partitioning.partition(of:)) else {
                 return true
             }
             return !partitions.contains(partition)
         }
-        written.apply(TreeLog.dropping(partitions))
+        written.apply(TreeLog.dropping(partitions, partitioning))
         let mark = FlushMark(shard: 0, shards: 1, stamp: facts.flushBegun)
         written.apply(.put(.meta, key: mark.key, value: mark.value))
         durable = written
@@ -160,14 +163,15 @@ struct Disk {
     /// Notes that the node may have lost something of all that it holds together with others.
     mutating func openGaps(of node: NodeNumber, _ topology: Topology) {
         for partition in topology.partitions(sharedBy: node) {
-            let change = WriteBatch.Change.put(.meta, key: NodeFactKey.gap(partition), value: [])
+            let key = NodeFactKey.gap(topology.partitioning.name(of: partition))
+            let change = WriteBatch.Change.put(.meta, key: key, value: [])
             written.apply(change)
             durable.apply(change)
         }
     }
 
     /// Partitions of which something may be missing.
-    var gaps: [PartitionID] {
+    var gaps: [PartitionName] {
         scan(.meta, from: NodeFactKey.gaps, to: NodeFactKey.gapsEnd, .unlimited).records
             .compactMap { NodeFactKey.gap(in: $0.key) }
     }
@@ -347,7 +351,7 @@ struct Disk {
         ).records
         return all.compactMap { record in
             guard let (target, partition) = try? HintRecord.parseAccountKey(record.key),
-                partition.index % sharding.shards == shard
+                sharding.shard(of: partition) == shard
             else { return nil }
             return HintAccountRecord(target: target, partition: partition, value: record.value)
         }
@@ -363,7 +367,9 @@ struct Sharding {
     var shards: Int
     var partitioning: Partitioning
 
-    func shard(of position: Position) -> Int {
-        partitioning.partition(of: position).index % shards
+    func shard(of position: Position) -> Int { partitioning.shard(of: position, among: shards) }
+
+    func shard(of name: PartitionName) -> Int? {
+        partitioning.meaning(of: name).map { $1.shard(of: $0, among: shards) }
     }
 }

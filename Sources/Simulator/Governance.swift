@@ -50,10 +50,7 @@ struct Governance {
             }
             cluster[index].disk.facts.topology = topology
             cluster.observer?(.followed(node: index, topology))
-            cluster.plan(
-                .topologyStored(node: index, life: cluster[index].life),
-                inNs: cluster.random.durationNs(
-                    upToMs: cluster.weather.syncMs * cluster[index].diskSlowness))
+            planStored(index)
         case .adopt(let topology):
             cluster.trace.note(.control, name, "adopt epoch \(topology.epoch)")
             cluster[index].process?.adopting = topology.epoch
@@ -61,10 +58,10 @@ struct Governance {
             for shard in 0..<cluster.shardCount(index) {
                 cluster.post(.topologyAdopted(topology), to: index, shard: shard)
             }
-        case .holdWrites(let areHeld):
-            for shard in 0..<cluster.shardCount(index) {
-                cluster.post(.writesHeld(areHeld), to: index, shard: shard)
-            }
+        case .holdWrites(let areHeld): holdWrites(areHeld, at: index)
+        case .promise(let preparation):
+            cluster[index].disk.facts.promise = preparation
+            planStored(index)
         case .inspect(let preparation):
             cluster[index].process?.inspections.append(preparation)
             checkInspections(index)
@@ -88,6 +85,19 @@ struct Governance {
             if case .applied = observation, status.leader == cluster[index].number {
                 cluster.spring(.commit, at: index)
             }
+        }
+    }
+
+    private func planStored(_ index: Int) {
+        cluster.plan(
+            .topologyStored(node: index, life: cluster[index].life),
+            inNs: cluster.random.durationNs(
+                upToMs: cluster.weather.syncMs * cluster[index].diskSlowness))
+    }
+
+    func holdWrites(_ areHeld: Bool, at index: Int) {
+        for shard in 0..<cluster.shardCount(index) {
+            cluster.post(.writesHeld(areHeld), to: index, shard: shard)
         }
     }
 

@@ -4,6 +4,7 @@ internal import Essentials
 internal import Membership
 internal import Objects
 internal import PeerProtocol
+internal import Placement
 internal import RESP
 internal import Records
 
@@ -152,7 +153,8 @@ extension NodeLoop {
             let target = Machine.name(Int(target.rawValue))
             cluster.trace.note(
                 .hints, cluster[index].name, "dropped \(records) hints for \(target), \(bound)")
-            cluster.observer?(.hintsEvicted(node: index, partition))
+            let positions = state.topology.partitioning.positions(of: partition)
+            cluster.observer?(.hintsEvicted(node: index, positions))
         }
     }
 }

@@ -32,7 +32,7 @@ enum Observation {
     /// A node's disk has lost the newest state of a key: with unsynced writes, or to corruption.
     case damaged(node: Int, ObjectKey, Damage.Cause)
     /// A node has given up the hints of a partition, past a bound.
-    case hintsEvicted(node: Int, PartitionID)
+    case hintsEvicted(node: Int, ClosedRange<Position>)
     /// Somebody wants a change of the topology; one that may not be made has to be refused.
     case proposed(ProposalID, TopologyChange, mayBeMade: Bool)
     case decided(ProposalID, isMade: Bool)

@@ -100,7 +100,7 @@ struct Scans {
         var count = KeyCount.none
         for (number, shard) in shards.enumerated() {
             let led = shard.topology.partitioning.all.filter {
-                $0.index % shards.count == number
+                shard.topology.partitioning.shard(of: $0, among: shards.count) == number
                     && shard.topology.placement.isLed(
                         $0, by: cluster[index].number, canReach: shard.plane.canReach)
             }
@@ -111,9 +111,11 @@ struct Scans {
 
     /// Counts what a node that starts has on its disk. A server does so again and again; here all
     /// that follows is left to the data planes, so that nothing hides what they miscount.
+    ///
+    /// The same where partitions were split, once all is on the disk.
     func takeCensus(of index: Int) {
         guard let process = cluster[index].process else { return }
-        let (now, partitioning) = (cluster.now(index), cluster.sharding.partitioning)
+        let (now, partitioning) = (cluster.now(index), cluster.sharding(of: index).partitioning)
         let flushed = Timestamp(rawValue: process.shards[0].topology.flushStamp)
         var found = Array(
             repeating: KeyCensus(flushed: flushed, nowMs: now.wallMs), count: partitioning.count)
@@ -123,8 +125,10 @@ struct Scans {
         }
         var effects: [ShardEffect] = []
         for partition in partitioning.all {
+            let shard = partitioning.shard(of: partition, among: process.shards.count)
+            guard !process.shards[shard].plane.vnodes.hasCounted(partition) else { continue }
             for census in [nil, found[partition.index]] {
-                process.shards[partition.index % process.shards.count].plane.apply(
+                process.shards[shard].plane.apply(
                     .counted(partition, census), now: now, into: &effects)
             }
         }

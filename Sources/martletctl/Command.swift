@@ -18,7 +18,7 @@ struct Command: Sendable {
     /// In the order of the help.
     static let all: [Command] = [
         status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
-        transfers, leave, weigh, zone, replace, forget, remove, recover, backup, autoscale, config,
+        transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover, backup, autoscale, config,
         metrics, placement, version, help,
     ]
 

@@ -111,6 +111,16 @@ final class FixedBackend: AdminBackend {
         return try transfers()
     }
 
+    func split(into partitions: Int) throws(AdminError) -> TransferReport {
+        guard partitions == 512 else { throw .refused("partitions can be split and not merged") }
+        return try transfers()
+    }
+
+    func replicate(_ n: Int) throws(AdminError) -> TransferReport {
+        guard n == 5 else { throw .refused("n is 1 to 9") }
+        return try transfers()
+    }
+
     func weigh(_ word: String, weight: Int) throws(AdminError) -> TransferReport {
         guard word == "3", weight == 200 else { throw .refused("a weight is 1 to 10000") }
         return try transfers()

@@ -135,6 +135,11 @@ import Testing
         arguments: [
             ("leave", #"{"nodes": [3, "0c"]}"#, nil),
             ("leave", #"{"nodes": []}"#, "say which nodes"), ("leave", "{}", "say which nodes"),
+            ("partitions", #"{"partitions": 512}"#, nil),
+            ("partitions", #"{"partitions": 64}"#, "partitions can be split and not merged"),
+            ("partitions", #"{"partitions": "many"}"#, #"the body must be {"partitions": …}"#),
+            ("replicas", #"{"n": 5}"#, nil),
+            ("replicas", #"{"n": 0}"#, "n is 1 to 9"),
             ("weigh", #"{"node": 3, "weight": 200}"#, nil),
             ("weigh", #"{"node": "3", "weight": 200}"#, nil),
             ("weigh", #"{"node": 3, "weight": 0}"#, "a weight is 1 to 10000"),

@@ -27,10 +27,11 @@ internal import Placement
 ///     17 surveyed          varint proposal, obstacle (varint length, UTF-8), varint term, varint
 ///                          index and term of the last entry, topology
 ///     18 clock             clocks' message
-///     19 inquiry           as 21, of releases that know no `MovePlan`; read and not sent
+///     19 inquiry           as 22, of releases that know no `MovePlan`; read and not sent
 ///     20 progress          varint settled epoch, u8 keeps hints, varint count, verified partitions
 ///                          (varint each)
-///     21 inquiry           how far is moving partitions? Who answers can read plans
+///     21 inquiry           as 22, of releases that split no partitions; read and not sent
+///     22 inquiry           how far is moving partitions? Who answers can read all plans
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -100,7 +101,7 @@ public enum ControlMessage: Sendable, Equatable {
         case .clock(let message):
             bytes.append(Self.clockKind)
             message.encode(into: &bytes)
-        case .inquiry: bytes.append(21)
+        case .inquiry: bytes.append(22)
         case .progress(let progress):
             bytes.append(20)
             bytes.appendVarint(progress.settledEpoch)
@@ -179,7 +180,7 @@ public enum ControlMessage: Sendable, Equatable {
         case 17:
             let id = ProposalID(rawValue: try reader.readVarint())
             self = .surveyed(id, try LogSurvey(from: &reader))
-        case 19, 21: self = .inquiry
+        case 19, 21, 22: self = .inquiry
         case 20:
             var progress = MoveProgress(settledEpoch: try reader.readVarint())
             progress.keepsHints = try reader.readByte() != 0

@@ -11,8 +11,8 @@ public import Membership
 ///
 /// Ordering contract: effects are carried out in order, and those after a `persist` only once it is
 /// durable. Those that wait for the topology (`waitsForTopology`) wait for each other besides:
-/// after a `store` until it is durable, after an `adopt` until every shard serves by it. The others
-/// pass them, so that a leader is heard while its shards are dropping what was flushed.
+/// after a `store` or `promise` until it is durable, after an `adopt` until every shard serves by it.
+/// The others pass them, so that a leader is heard while its shards are dropping what was flushed.
 ///
 /// Confined to the node's control loop.
 public struct ControlPlane: Sendable {
@@ -52,6 +52,8 @@ public struct ControlPlane: Sendable {
         /// Every shard is to serve by it, and links to be opened and closed accordingly.
         case adopt(Topology)
         case holdWrites(Bool)
+        /// What writes are held for, also after a restart: durably, before the effects that follow.
+        case promise(Preparation?)
         /// Wait until no client's write is under way, see whether this node stores anything, and
         /// tell by `inspected`.
         case inspect(Preparation)
@@ -67,8 +69,8 @@ public struct ControlPlane: Sendable {
         public var waitsForTopology: Bool {
             switch self {
             case .persist, .send(_, .consensus), .observed, .gather: false
-            case .send, .answer, .store, .adopt, .holdWrites, .inspect, .accepted, .refused,
-                .report:
+            case .send, .answer, .store, .adopt, .holdWrites, .promise, .inspect, .accepted,
+                .refused, .report:
                 true
             }
         }
@@ -126,10 +128,14 @@ public struct ControlPlane: Sendable {
 
     /// - Parameter topology: the newest one stored, of which this node is a member.
     /// - Parameter consensus: what this node has agreed to with the others.
+    /// - Parameter promise: the one stored last. While it is open, shards begin with writes held.
     /// - Parameter seed: decides when it starts elections; nodes should have different ones.
-    public init(id: UniqueID, topology: Topology, consensus: RaftStored, seed: UInt64) {
+    public init(
+        id: UniqueID, topology: Topology, consensus: RaftStored, promise: Preparation?, seed: UInt64
+    ) {
         self.init(
-            id: id, topology: topology, consensus: consensus, seed: seed, settings: Settings())
+            id: id, topology: topology, consensus: consensus, promise: promise, seed: seed,
+            settings: Settings())
     }
 
     /// What only the simulator chooses.
@@ -143,11 +149,12 @@ public struct ControlPlane: Sendable {
     }
 
     package init(
-        id: UniqueID, topology: Topology, consensus: RaftStored, seed: UInt64, settings: Settings
+        id: UniqueID, topology: Topology, consensus: RaftStored, promise: Preparation?, seed: UInt64,
+        settings: Settings
     ) {
         invariant(topology.member(id: id) != nil, "a control plane of a node that is no member")
         let number = topology.member(id: id)?.number ?? NodeNumber(rawValue: 0)
-        member = MemberTopology(id: id, topology: topology)
+        member = MemberTopology(id: id, topology: topology, promise: promise)
         raft = Raft(
             node: number, stored: consensus, seed: seed, timing: settings.timing,
             limits: settings.limits)
@@ -249,6 +256,12 @@ public struct ControlPlane: Sendable {
             case .acknowledge(let epoch): acknowledge(epoch, into: &effects)
             case .holdWrites: effects.append(.holdWrites(true))
             case .resumeWrites: effects.append(.holdWrites(false))
+            case .promise(let preparation): effects.append(.promise(preparation))
+            case .remind(let preparation) where raft.leader == raft.node:
+                decide(.prepared(by: raft.node, preparation, isEmpty: true), now: now, into: &effects)
+            case .remind(let preparation):
+                guard let leader = raft.leader else { break }
+                effects.append(.send(leader, .prepared(preparation, isEmpty: true)))
             case .inspect(let preparation): effects.append(.inspect(preparation))
             case .answer(let preparation, let isEmpty, let node) where node == own:
                 decide(

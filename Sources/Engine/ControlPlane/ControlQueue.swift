@@ -22,13 +22,13 @@ public struct ControlQueue: Sendable {
     }
 
     /// Takes the next effect that is to be carried out now; nil when there is none. Nothing comes
-    /// after a `persist` before `persisted`, nor after a `store` or `adopt`, of what waits for
-    /// them, before `followed`.
+    /// after a `persist` before `persisted`, nor after a `store`, `promise` or `adopt`, of what
+    /// waits for them, before `followed`.
     public mutating func next() -> ControlPlane.Effect? {
         while true {
             if !isFollowing, let effect = topologyLine.popFirst() {
                 switch effect {
-                case .store, .adopt: isFollowing = true
+                case .store, .promise, .adopt: isFollowing = true
                 case .send, .answer, .persist, .holdWrites, .inspect, .gather, .accepted,
                     .refused, .report, .observed:
                     break
@@ -48,6 +48,6 @@ public struct ControlQueue: Sendable {
     /// What was agreed on is durable.
     public mutating func persisted() { isPersisting = false }
 
-    /// The topology is stored, or every shard serves by it.
+    /// The topology or the promise is stored, or every shard serves by the topology.
     public mutating func followed() { isFollowing = false }
 }

@@ -20,13 +20,13 @@ extension WriteCoordinator {
     /// See `Coordinator.oldestEpoch`.
     var oldestEpoch: UInt64 { flights.least { $0.replicas.view.epoch } }
 
-    /// Whether a write of the partition is under way that was begun by `startedNs`: who has missed
-    /// it may yet be kept a hint.
-    func isWriting(in partition: PartitionID, startedNs: UInt64) -> Bool {
+    /// Whether a write near these positions is under way that was begun by `startedNs`: who has
+    /// missed it may yet be kept a hint.
+    func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         flights.ids.contains { id in
             flights.look(id) { flight in
                 guard let flight, flight.startedNs <= startedNs else { return false }
-                return flight.replicas.partition == partition
+                return flight.replicas.positions.overlaps(positions)
             }
         }
     }

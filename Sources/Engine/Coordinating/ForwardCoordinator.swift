@@ -157,8 +157,9 @@ struct ForwardCoordinator: Sendable {
         let nowNs = scope.now.monotonicNs
         let arrival = flight.arrival
         let isRead = arrival.request.operation.kind == .read
-        var consistency = arrival.request.consistency.forPeer(
-            timeoutMs: scope.patienceMs(until: arrival.deadlineNs))
+        var consistency = arrival.request.consistency
+            .raised(to: scope.routing.replicaCount)
+            .forPeer(timeoutMs: scope.patienceMs(until: arrival.deadlineNs))
         var endsNs = nowNs
         // Reads, too: one that came twice would show what was written behind it.
         lastSequence += 1

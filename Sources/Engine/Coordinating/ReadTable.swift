@@ -184,7 +184,7 @@ struct ReadTable: Sendable {
         var interrupted: [Arrival] = []
         for id in flights.ids {
             let isDetached = flights.look(id) { flight in
-                flight.flatMap { change.concerns($0.replicas.partition) ? $0.isDetached : nil }
+                flight.flatMap { change.concerns($0.replicas) ? $0.isDetached : nil }
             }
             guard let isDetached else { continue }
             guard !isDetached else {

@@ -560,7 +560,7 @@ struct WriteCoordinator: Sendable {
         var written: [WriteFlight] = []
         for id in flights.ids {
             let isConcerned = flights.look(id) { flight in
-                flight.map { change.concerns($0.replicas.partition) } ?? false
+                flight.map { change.concerns($0.replicas) } ?? false
             }
             guard isConcerned, let flight = remove(id) else { continue }
             waiting += contests.take(for: id)

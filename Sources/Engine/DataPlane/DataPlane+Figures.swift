@@ -112,7 +112,11 @@ extension DataPlane {
 
     /// The partitions of the requests under way, each with the epoch of its replica set.
     package var flights: [(partition: PartitionID, epoch: UInt64)] {
-        intake.coordinator.replicaSets.map { ($0.partition, $0.view.epoch) }
+        intake.coordinator.replicaSets.flatMap { replicas in
+            scope.routing.partitioning.partitions(of: replicas.positions).map {
+                ($0, replicas.view.epoch)
+            }
+        }
     }
 
     /// Whether a write with this number repairs a replica that a read has found behind.

@@ -47,9 +47,10 @@ extension DataPlane {
             let asker = HintTask.Asker(link: link, id: id, wantsDurability: wantsDurability)
             keeper.carryOut(.keep(record: record, target: target, for: asker), key, &scope)
         case .handoff(let id, let entries):
-            guard let first = entries.first, accepts(header, about: ObjectKey(first.key)) else {
-                return scope.refuse(id, .epoch, link)
-            }
+            // They are all of one partition.
+            guard let first = entries.first, accepts(header, about: ObjectKey(first.key)),
+                !scope.routing.isSplit(since: header)
+            else { return scope.refuse(id, .epoch, link) }
             receiver.receive(id, entries, link: link, &intake.coordinator.objects, &scope)
         case .tree(let id, let question):
             guard intake.suspension == nil else { return scope.refuse(id, .epoch, link) }

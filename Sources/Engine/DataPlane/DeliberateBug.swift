@@ -220,6 +220,10 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case countsOverUnion
     /// A replica refuses whoever is behind, though nothing has changed for the partition.
     case fencesByNode
+    /// Of a partition that is split, only the first part is known to have hints.
+    case splitStrandsHints
+    /// The parts of a partition that is split get each other's leaves.
+    case splitMixesTrees
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.

@@ -1,7 +1,7 @@
 public import Essentials
 public import Objects
 public import PeerProtocol
-public import Placement
+internal import Placement
 internal import Records
 
 /// What each replica of one key holds of it: for an admin who asks where a key lives.
@@ -35,7 +35,6 @@ public struct KeyDescription: Sendable, Equatable {
         public let object: Object
     }
 
-    public let partition: PartitionID
     /// The primaries, in order of preference.
     public internal(set) var replicas: [Replica]
     /// Of all nodes that have answered.
@@ -56,7 +55,6 @@ struct KeyInquiries: Sendable {
         let id: UInt64
         let token: UInt64
         let deadlineNs: UInt64
-        let partition: PartitionID
         /// The replicas, in order of preference, with the copies that are known.
         var copies: [(node: NodeNumber, copy: KeyDescription.Copy?)]
         /// The nodes that have not said which hints they keep.
@@ -81,7 +79,7 @@ struct KeyInquiries: Sendable {
             let refused = primaries.map { node in
                 KeyDescription.Replica(node: node, copy: .unknown(.refused(.overloaded)))
             }
-            let description = KeyDescription(partition: replicas.partition, replicas: refused)
+            let description = KeyDescription(replicas: refused)
             scope.effects.append(.describe(token: token, description))
             return nil
         }
@@ -91,7 +89,7 @@ struct KeyInquiries: Sendable {
             Inquiry(
                 id: id, token: token,
                 deadlineNs: scope.now.monotonicNs + timeoutMs * 1_000_000,
-                partition: replicas.partition, copies: primaries.map { (node: $0, copy: nil) },
+                copies: primaries.map { (node: $0, copy: nil) },
                 holders: holders))
         for node in holders where node != scope.routing.node {
             if scope.routing.canReach(node) {
@@ -188,7 +186,7 @@ struct KeyInquiries: Sendable {
         }
         let hints = inquiry.hints.sorted { ($0.target, $0.holder) < ($1.target, $1.holder) }
         let description = KeyDescription(
-            partition: inquiry.partition, replicas: replicas, hints: hints)
+            replicas: replicas, hints: hints)
         scope.effects.append(.describe(token: inquiry.token, description))
     }
 }

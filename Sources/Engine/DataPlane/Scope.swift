@@ -57,7 +57,7 @@ struct Scope: Sendable {
     }
 
     func isOfThisShard(_ partition: PartitionID) -> Bool {
-        partition.index % settings.shards == settings.shard
+        routing.partitioning.shard(of: partition, among: settings.shards) == settings.shard
     }
 
     // MARK: Time

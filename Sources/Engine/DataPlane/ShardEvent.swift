@@ -60,7 +60,7 @@ public enum ShardEvent: Sendable {
     /// The trees of all partitions, as a start has found them: the next event.
     case treesFound([SumTree])
     /// Partitions of this shard of which the node has lost something, and not got it back yet.
-    case gapsFound([PartitionID])
+    case gapsFound([PartitionName])
     /// The disk has damaged blocks in these partitions, of which the other replicas are to give
     /// back what is lost; these keys are known to be among it.
     case damageFound([PartitionID], keys: [ObjectKey])

@@ -29,7 +29,7 @@ extension Exchanges {
         var filled: [PartitionID: Filling] = [:]
         for transfer in scope.routing.transfers
         where transfer.stage == .filling && transfer.verifier == scope.routing.node
-            && transfer.partition.index % scope.settings.shards == scope.settings.shard
+            && scope.isOfThisShard(transfer.partition)
         {
             if let known = fillings[transfer.partition], known.epoch == transfer.since {
                 filled[transfer.partition] = known
@@ -76,13 +76,8 @@ extension Exchanges {
     ) {
         guard filling.askAgainNs <= scope.now.monotonicNs else { return }
         filling.askAgainNs = scope.now.monotonicNs + Self.askAgainNs
-        let position = scope.routing.partitioning.positions(of: partition).lowerBound
-        let question = TreeQuestion.cut(
-            position: position.rawValue, cutMs: trees.cutMs(of: partition))
-        let id = QuestionKind.freshness.id(UInt32(partition.rawValue))
         for node in others where !filling.toldCut.contains(node) && partners[node] != nil {
-            scope.send(
-                .tree(id: id, question), to: node, about: scope.routing.replicas(of: partition))
+            scope.askForCut(of: partition, node, trees)
         }
     }
 

@@ -33,7 +33,8 @@ extension Exchanges {
         }
         guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
         let id = newID()
-        let loop = pairs[first].partition.index % loops
+        let partitioning = scope.routing.partitioning
+        let loop = partitioning.shard(of: pairs[first].partition, among: loops)
         let soonNs = nowNs + scope.settings.antiEntropyPeriodNs / 4
         var chosen: [Int] = []
         var roots: [PartitionRoot] = []
@@ -41,8 +42,9 @@ extension Exchanges {
         for offset in pairs.indices where chosen.count < RootRound.countMax {
             let index = (first + offset) % pairs.count
             let pair = pairs[index]
-            guard pair.peer == peer, pair.partition.index % loops == loop, !pair.isUnderWay,
-                !pair.isRootUnequal, pair.dueNs <= (pair.isVerified ? soonNs : nowNs),
+            guard pair.peer == peer, partitioning.shard(of: pair.partition, among: loops) == loop,
+                !pair.isUnderWay, !pair.isRootUnequal,
+                pair.dueNs <= (pair.isVerified ? soonNs : nowNs),
                 obstacle(pair, keeper, objects, scope) == nil,
                 let tree = objects.trees[pair.partition]
             else { continue }
@@ -56,7 +58,7 @@ extension Exchanges {
         scope.counters.exchanges += UInt64(chosen.count)
         scope.counters.treeQuestions += 1
         scope.pacer.spend(Pacer.recordCost)
-        let positions = scope.routing.partitioning.positions(of: pairs[first].partition)
+        let positions = partitioning.positions(of: pairs[first].partition)
         scope.effects.append(
             .send(
                 peer, .tree(id: id, .roots(position: positions.lowerBound.rawValue, roots)),

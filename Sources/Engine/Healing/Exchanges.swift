@@ -128,9 +128,7 @@ struct Exchanges: Sendable {
         pairs = []
         var places: [Int?] = Array(repeating: nil, count: known.count)
         var first = 0
-        let (settings, partitioning) = (scope.settings, scope.routing.partitioning)
-        for partition in partitioning.all
-        where partition.index % settings.shards == settings.shard {
+        for partition in scope.routing.partitioning.all where scope.isOfThisShard(partition) {
             while first < known.count, known[first].partition < partition { first += 1 }
             let holders = scope.routing.holders(of: partition)
             guard holders.contains(scope.routing.node) else { continue }
@@ -166,6 +164,13 @@ struct Exchanges: Sendable {
             return flight
         }
         noteTransfers(&scope)
+    }
+
+    /// Comes before `follow`. Parts are as far as their partitions were, but for what is under way.
+    mutating func split(_ split: Split) {
+        (flights, rounds, wanted, fillings) = ([], [], [], [:])
+        pasts = split.handDown(pasts)
+        pairs = pairs.flatMap { $0.split(split) }.sorted { $0.partition < $1.partition }
     }
 
     mutating func hurry(_ index: Int, _ nowNs: UInt64) {

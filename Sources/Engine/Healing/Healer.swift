@@ -47,7 +47,9 @@ struct Healer: Sendable {
     }
 
     /// This node has lost something of the partitions: see `Gaps`.
-    mutating func openGaps(_ partitions: [PartitionID], _ scope: inout Scope) {
+    mutating func openGaps(_ names: [PartitionName], _ scope: inout Scope) {
+        let partitions = names.flatMap(scope.routing.partitioning.partitions(named:))
+        scope.renameGaps(names)
         scope.routing.open(partitions)
         exchanges.fill(partitions, scope.now.monotonicNs)
         freshness.begin(partitions, &exchanges, &scope)
@@ -58,7 +60,8 @@ struct Healer: Sendable {
     mutating func closeGaps(of partitions: [PartitionID], _ scope: inout Scope) {
         for partition in partitions where scope.routing.closeGap(of: partition) {
             scope.batches.noteStore()
-            scope.effects.append(.write(.delete(.meta, key: NodeFactKey.gap(partition))))
+            let name = scope.routing.partitioning.name(of: partition)
+            scope.effects.append(.write(.delete(.meta, key: NodeFactKey.gap(name))))
             freshness.end(partition, &exchanges, &scope)
         }
     }
@@ -97,6 +100,18 @@ struct Healer: Sendable {
         for partition in scope.routing.partitioning.all where scope.isOfThisShard(partition) {
             purges.noteDeparted(in: partition, isNews: true)
         }
+    }
+
+    mutating func split(_ split: Split, _ scope: inout Scope) {
+        exchanges.split(split)
+        offers.refuseAll(&scope)
+        purges.split(split)
+        freshness.split(split, scope)
+    }
+
+    /// What was asked about partitions before they were split was refused, or is not understood.
+    func askAnew(_ trees: Trees, _ scope: inout Scope) {
+        freshness.askAll(exchanges, trees, &scope)
     }
 
     /// Whether the others have given back what the disk had lost of the partition by then: all of

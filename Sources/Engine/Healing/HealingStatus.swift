@@ -41,7 +41,9 @@ public struct HealingStatus {
 
     // MARK: What only the simulator asks
 
-    package func hasGap(_ partition: PartitionID) -> Bool { scope.routing.gaps.contains(partition) }
+    package func hasGap(at position: Position) -> Bool {
+        scope.routing.gaps.contains(scope.routing.partitioning.partition(of: position))
+    }
 
     /// Nil as long as the tree is not known.
     package func root(of partition: PartitionID) -> KeySum? {

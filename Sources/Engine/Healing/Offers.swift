@@ -112,6 +112,12 @@ struct Offers: Sendable {
         goOn(&scope)
     }
 
+    /// Partitions were split: who has asked means another arc of the ring.
+    mutating func refuseAll(_ scope: inout Scope) {
+        for offer in offers { scope.refuse(offer.id, .epoch, offer.link) }
+        (offers, senders) = ([], [:])
+    }
+
     /// Called every tick.
     mutating func tick(_ scope: inout Scope) {
         wakeNs = .max

@@ -98,6 +98,13 @@ struct Purges: Sendable {
         if isNews || departedFrom[partition] == nil { departedFrom[partition] = [] }
     }
 
+    /// Rounds begin anew at the next tick, as with any other topology.
+    mutating func split(_ split: Split) {
+        (rounds, led, obstacles) = ([], [], [:])
+        waitingSinceNs = split.handDown(waitingSinceNs)
+        departedFrom = split.handDown(departedFrom)
+    }
+
     /// What holds back partitions that have tombstones, in their order.
     var heldBack: [(partition: PartitionID, by: Obstacle)] {
         led.compactMap { one in obstacles[one.partition].map { (one.partition, $0) } }
@@ -135,7 +142,7 @@ struct Purges: Sendable {
         // Spread over the time that a round takes at least.
         let stepNs = settings.purgeRestNs / UInt64(scope.routing.partitioning.count)
         led = scope.routing.partitioning.all.compactMap { partition in
-            guard partition.index % settings.shards == settings.shard,
+            guard scope.isOfThisShard(partition),
                 scope.routing.primaries(of: partition).first == scope.routing.node
             else { return nil }
             return (partition, scope.now.monotonicNs + UInt64(partition.index) * stepNs)
@@ -209,7 +216,7 @@ struct Purges: Sendable {
             guard let behind, scope.bug != .purgesByMajority else {
                 let restNs = min(scope.settings.purgeRestNs, nowNs)
                 let isWriting = writes.isWriting(
-                    in: round.replicas.partition, startedNs: nowNs - restNs)
+                    in: round.replicas.positions, startedNs: nowNs - restNs)
                 return askForHints(index, keeper, isWriting: isWriting, exchanges, &scope)
             }
             if sinceNs + 2 * scope.settings.purgeRestNs + Self.timeoutNs < nowNs {

@@ -19,7 +19,7 @@ struct ReplicaPair: Sendable {
     /// One that stays behind for longer than so many periods is held back by something.
     private static let periodsMax: UInt64 = 2
 
-    let partition: PartitionID
+    private(set) var partition: PartitionID
     let peer: NodeNumber
     /// Since when they are compared here.
     let sinceNs: UInt64
@@ -46,6 +46,16 @@ struct ReplicaPair: Sendable {
         self.partition = partition
         self.peer = peer
         self.sinceNs = sinceNs
+    }
+
+    /// The pairs of the partition's parts. The first one tells of the work so far.
+    func split(_ split: Split) -> [ReplicaPair] {
+        split.parts(of: partition).enumerated().map { place, part in
+            var pair = self
+            (pair.partition, pair.isUnderWay) = (part, false)
+            if place > 0 { pair.work = RepairWork() }
+            return pair
+        }
     }
 
     /// Whether both hold all that either had at that time.

@@ -5,7 +5,8 @@ internal import Placement
 /// says where to look for a key's hints, and what admins are shown.
 ///
 /// Each account is stored in the batch that changes its hints, so the accounts are exact after any
-/// crash and a start reads them, not the hints.
+/// crash and a start reads them, not the hints. Only the parts of a partition that was split count
+/// too many, until they are delivered.
 ///
 /// Confined to its shard.
 struct HintAccounts: Sendable {
@@ -22,6 +23,15 @@ struct HintAccounts: Sendable {
         var dirtySinceMs: UInt64 = 0
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
+
+        /// Adds what another one says, of a partition that this is one of so many parts of.
+        mutating func add(_ other: Account, parts: Int) {
+            oldestMs = records > 0 ? min(oldestMs, other.oldestMs) : other.oldestMs
+            storedMs = other.storedMs
+            records += other.records
+            bytes += other.bytes / parts
+            dirtySinceMs = max(dirtySinceMs, other.dirtySinceMs)
+        }
     }
 
     private struct Queue {

@@ -35,7 +35,7 @@ struct HintDeliverer: Sendable {
     /// Makes sure that somebody cares for each node that there are hints for.
     private mutating func openDeliveries(_ keeper: inout HintKeeper) {
         let targets = keeper.accounts.targets
-        guard targets.count != deliveries.count else { return }
+        guard !targets.elementsEqual(deliveries.lazy.map(\.target)) else { return }
         deliveries = targets.map { delivery(to: $0) ?? HintDelivery(target: $0) }
     }
 
@@ -317,6 +317,11 @@ struct HintDeliverer: Sendable {
         for id in handoffs.ids where handoffs[id]?.target == target { _ = handoffs.remove(id) }
         deliveries[index].isRunning = false
         deliveries[index].scan = nil
+    }
+
+    /// Passes go by the numbers of partitions, and begin anew.
+    mutating func split() {
+        for index in deliveries.indices { endPass(index) }
     }
 
     /// Others hold partitions that are being delivered, or everything is flushed: those passes

@@ -4,10 +4,10 @@ public import Placement
 /// An account as it is stored: see `HintRecord`.
 public struct HintAccountRecord: Sendable, Equatable {
     public let target: NodeNumber
-    public let partition: PartitionID
+    public let partition: PartitionName
     public let value: [UInt8]
 
-    public init(target: NodeNumber, partition: PartitionID, value: [UInt8]) {
+    public init(target: NodeNumber, partition: PartitionName, value: [UInt8]) {
         self.target = target
         self.partition = partition
         self.value = value

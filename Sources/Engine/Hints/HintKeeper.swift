@@ -37,7 +37,7 @@ struct HintKeeper: Sendable {
     private struct Unanswered: Sendable {
         let asker: HintTask.Asker
         let target: NodeNumber
-        let partition: PartitionID
+        let position: Position
         let hold: Hold
     }
 
@@ -55,8 +55,8 @@ struct HintKeeper: Sendable {
     ) -> Bool {
         let startedNs =
             scope.now.monotonicNs - min(scope.settings.purgeRestNs, scope.now.monotonicNs)
-        return keepsNothing(of: partition)
-            && !writes.isWriting(in: partition, startedNs: startedNs)
+        let positions = scope.routing.partitioning.positions(of: partition)
+        return keepsNothing(of: partition) && !writes.isWriting(in: positions, startedNs: startedNs)
     }
 
     /// Whether it is known in memory which hints the key has.
@@ -240,7 +240,7 @@ struct HintKeeper: Sendable {
         guard accounts.account(target, partition).records > 0 else {
             return abandon(task, key, partition, .overloaded, &scope)
         }
-        answer(asker, key, target, partition, &scope)
+        answer(asker, key, target, &scope)
     }
 
     /// Merges an object into the hint for `target` and stores what has changed.
@@ -287,8 +287,7 @@ struct HintKeeper: Sendable {
     /// Lets the hint count. Where its batch is still open the answer waits for the batch: a later
     /// hint may yet drop this one in it.
     private mutating func answer(
-        _ asker: HintTask.Asker, _ key: ObjectKey, _ target: NodeNumber,
-        _ partition: PartitionID, _ scope: inout Scope
+        _ asker: HintTask.Asker, _ key: ObjectKey, _ target: NodeNumber, _ scope: inout Scope
     ) {
         let isDurable = scope.settings.acknowledgesDurable || asker.wantsDurability
         if isDurable { scope.syncSoon() }
@@ -297,7 +296,7 @@ struct HintKeeper: Sendable {
         let mistake: DeliberateBug = asker.link == nil ? .standInCountsEarly : .hintsBeforeStoring
         guard scope.batches.isReached(hold) || scope.bug == mistake else {
             return unanswered.append(
-                Unanswered(asker: asker, target: target, partition: partition, hold: hold))
+                Unanswered(asker: asker, target: target, position: key.position, hold: hold))
         }
         answer(asker, hold, &scope)
     }
@@ -336,8 +335,9 @@ struct HintKeeper: Sendable {
         _ target: NodeNumber, _ partition: PartitionID, _ scope: inout Scope
     ) {
         guard !unanswered.isEmpty else { return }
-        let dropped = unanswered.filter { $0.target == target && $0.partition == partition }
-        unanswered.removeAll { $0.target == target && $0.partition == partition }
+        let positions = scope.routing.partitioning.positions(of: partition)
+        let dropped = unanswered.filter { $0.target == target && positions.contains($0.position) }
+        unanswered.removeAll { $0.target == target && positions.contains($0.position) }
         for one in dropped { refuse(one.asker, .overloaded, &scope) }
     }
 
@@ -399,18 +399,44 @@ struct HintKeeper: Sendable {
     /// What the node's storage says of earlier runs. Comes once, before everything else.
     mutating func start(with records: [HintAccountRecord], _ scope: inout Scope) {
         guard scope.bug != .forgetsHintsAtStart else { return }
-        let partitions = scope.routing.partitioning.count
-        for record in records where record.partition.index < partitions {
+        for record in records {
             // One that cannot be read still says that there may be hints: a delivery finds them.
             let account =
                 (try? HintAccounts.Account(
                     decoding: record.value, now: scope.now,
                     ageMsMax: scope.settings.hintAgeMsMax / 2))
                 ?? HintAccounts.Account(records: 1, bytes: 0, oldestMs: scope.now.monotonicMs)
-            accounts.update(record.target, record.partition, partitions: partitions) {
-                $0 = account
+            takeOver(account, of: record.target, record.partition, &scope)
+        }
+    }
+
+    mutating func split(_ split: Split, _ scope: inout Scope) {
+        let earlier = exchange(&accounts, with: HintAccounts())
+        for target in earlier.targets {
+            for partition in split.earlier.all where !earlier.account(target, partition).isBlank {
+                let name = split.earlier.name(of: partition)
+                takeOver(earlier.account(target, partition), of: target, name, &scope)
             }
         }
+    }
+
+    /// Takes in an account that is stored under this name. Where its partition was split since,
+    /// any part may have all of its hints: none is passed over then, and delivering sets it right.
+    private mutating func takeOver(
+        _ account: HintAccounts.Account, of target: NodeNumber, _ name: PartitionName,
+        _ scope: inout Scope
+    ) {
+        let partitioning = scope.routing.partitioning
+        let parts = partitioning.partitions(named: name)
+        let isRenamed = parts.map(partitioning.name) != [name]
+        for part in scope.bug == .splitStrandsHints ? Array(parts.prefix(1)) : parts {
+            accounts.update(target, part, partitions: partitioning.count) {
+                $0.add(account, parts: parts.count)
+            }
+            if isRenamed { keep(accounts.account(target, part), of: target, part, &scope) }
+        }
+        guard isRenamed, !parts.isEmpty else { return }
+        scope.effects.append(.write(.delete(.hints, key: HintRecord.accountKey(target, name))))
     }
 
     /// Puts an account into memory and into this pass's batch.
@@ -420,11 +446,13 @@ struct HintKeeper: Sendable {
     ) {
         var account = account
         account.storedMs = scope.now.monotonicMs
+        // After a split it is a guess.
+        account.bytes = max(0, account.bytes)
         accounts.update(target, partition, partitions: scope.routing.partitioning.count) {
             $0 = account
         }
         scope.batches.noteStore()
-        let key = HintRecord.accountKey(target, partition)
+        let key = HintRecord.accountKey(target, scope.routing.partitioning.name(of: partition))
         if account.isBlank {
             scope.effects.append(.write(.delete(.hints, key: key)))
         } else {

@@ -41,6 +41,14 @@ public struct DeadlineTally: Sendable {
         }
     }
 
+    /// One of so many even shares of it.
+    func share(_ place: Int, of count: Int) -> DeadlineTally {
+        var share = self
+        share.expiredBefore = expiredBefore.share(place, of: count)
+        share.counts = counts.map { Int32(Int($0).share(place, of: count)) }
+        return share
+    }
+
     /// Keys that have expired at `nowMs`; those to come, and for how long they have left in all.
     public func sums(nowMs: UInt64) -> (expired: Int, expiring: Int, leftMs: Double) {
         var (expired, expiring, leftMs) = (expiredBefore, 0, 0.0)
@@ -75,4 +83,9 @@ public struct DeadlineTally: Sendable {
         }
         return Bucket(firstMs: firstMs.partialValue, lastMs: lastMs.partialValue)
     }
+}
+
+extension Int {
+    /// One of so many even shares, which add up to it.
+    func share(_ place: Int, of count: Int) -> Int { self / count + (place == 0 ? self % count : 0) }
 }

@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Placement
+internal import Records
 
 /// Partitions of which this replica has lost something that it may have acknowledged.
 ///
@@ -27,6 +28,8 @@ struct Gaps: Sendable {
 
     mutating func open(_ partition: PartitionID) { compared[partition] = [] }
 
+    mutating func split(_ split: Split) { compared = split.handDown(compared) }
+
     mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID) {
         guard !compared.isEmpty else { return }
         compared[partition]?.append(node)
@@ -40,5 +43,21 @@ struct Gaps: Sendable {
         else { return false }
         self.compared[partition] = nil
         return true
+    }
+}
+
+extension Scope {
+    /// Stores gaps under the names that their partitions have now, where those are others.
+    mutating func renameGaps(_ names: [PartitionName]) {
+        let partitioning = routing.partitioning
+        for name in names {
+            let present = partitioning.partitions(named: name).map(partitioning.name)
+            guard present != [name] else { continue }
+            batches.noteStore()
+            effects.append(.write(.delete(.meta, key: NodeFactKey.gap(name))))
+            for name in present {
+                effects.append(.write(.put(.meta, key: NodeFactKey.gap(name), value: [])))
+            }
+        }
     }
 }

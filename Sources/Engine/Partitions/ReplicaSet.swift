@@ -17,7 +17,9 @@ final class ReplicaSet: Sendable {
     /// More fallbacks are never asked for one write: as many as it can have primaries.
     private static let fallbacksMax = PlaceSet.placesMax / 2
 
+    /// As the ring was cut then: what outlasts a split goes by the positions.
     let partition: PartitionID
+    let positions: ClosedRange<Position>
     /// What a replica goes by that is asked for one of the keys.
     let view: PlacementView
     let primaries: Int
@@ -45,6 +47,7 @@ final class ReplicaSet: Sendable {
         by view: PlacementView, for node: NodeNumber, hasGap: Bool = false
     ) {
         self.partition = partition
+        positions = table.partitioning.positions(of: partition)
         self.hasGap = hasGap
         self.view = view
         let row = Array(table.replicas(of: partition))

@@ -21,6 +21,7 @@ struct Routing: Sendable {
     private var isPaused: Bool
     /// See `Topology.fences`.
     private var fences: [UInt64]
+    private var splitEpoch: UInt64
     /// By partition; made when they are first asked for, since to look for fallbacks takes
     /// microseconds.
     private var sets: [ReplicaSet?]
@@ -43,6 +44,7 @@ struct Routing: Sendable {
         transfers = topology.transfers
         isPaused = topology.plan?.state == .paused
         fences = topology.fences
+        splitEpoch = topology.splitEpoch
         sets = Array(repeating: nil, count: table.partitioning.count)
     }
 
@@ -69,18 +71,32 @@ struct Routing: Sendable {
             concerns(partitioning.partition(of: position))
         }
 
+        /// The set may be of before a split.
+        func concerns(_ replicas: ReplicaSet) -> Bool {
+            partitioning.partitions(of: replicas.positions).contains(where: concerns)
+        }
+
         func concerns(slot: UInt16) -> Bool { concerns(partitioning.partition(ofSlot: slot)) }
+    }
+
+    /// Comes before `adopt`, of the same topology: nothing else changes yet.
+    mutating func split(_ split: Split, by topology: Topology) {
+        table = table.split(into: split.finer)
+        transfers = transfers.flatMap {
+            $0.split(into: split.finer, from: split.earlier, since: $0.since)
+        }
+        fences = fences.flatMap { repeatElement($0, count: split.partCount) }
+        splitEpoch = topology.splitEpoch
+        sets = Array(repeating: nil, count: fences.count)
+        gaps.split(split)
     }
 
     /// - Parameter givesEarly: a deliberate mistake: see `DeliberateBug.dropsWhileRead`.
     mutating func adopt(_ topology: Topology, givesEarly: Bool = false) -> Change {
         let stamp = Timestamp(rawValue: topology.flushStamp)
         let after = topology.placement
-        let isCutAnew = after.partitioning != table.partitioning
         // Where it is moved in steps, what was begun by the last of them goes on.
-        var isChanged = after.partitioning.all.map {
-            isCutAnew || topology.fences[$0.index] > epoch
-        }
+        var isChanged = topology.fences.map { $0 > epoch }
         let given = transfers.map(\.partition).filter {
             let after = givesEarly ? Array(after.replicas(of: $0)) : topology.holders(of: $0)
             return holders(of: $0).contains(node) && !after.contains(node)
@@ -119,6 +135,9 @@ struct Routing: Sendable {
 
     var partitioning: Partitioning { table.partitioning }
 
+    /// The most replicas that a partition has, or is to have.
+    var replicaCount: Int { table.replicaCount }
+
     func partition(of key: ObjectKey) -> PartitionID {
         table.partitioning.partition(of: key.position)
     }
@@ -135,7 +154,7 @@ struct Routing: Sendable {
 
     /// The partition's way to other replicas, where it is on one.
     func transfer(of partition: PartitionID) -> Transfer? {
-        transfers.isEmpty ? nil : transfers.first { $0.partition == partition }
+        transfers.find(partition)
     }
 
     /// Whether this node or `peer` was to get the partition, and is not to be filled now.
@@ -158,9 +177,9 @@ struct Routing: Sendable {
     }
 
     /// What replicas go by that compare the partition: while it is filled, who had not heard of its
-    /// way is refused by all that are compared.
+    /// way is refused by all that are compared. So is who means another arc of the ring by it.
     func healingView(of partition: PartitionID) -> PlacementView {
-        var fence = fences[partition.index]
+        var fence = max(fences[partition.index], splitEpoch)
         if let transfer = transfer(of: partition), transfer.stage == .filling {
             fence = max(fence, transfer.since)
         }
@@ -186,6 +205,9 @@ struct Routing: Sendable {
     func acceptsHealing(_ header: PeerFrameHeader, of partition: PartitionID) -> Bool {
         header.epoch >= healingView(of: partition).fence && epoch >= header.fence
     }
+
+    /// Whether what the frame's sender takes for one partition may be several here.
+    func isSplit(since header: PeerFrameHeader) -> Bool { header.epoch < splitEpoch }
 
     // MARK: What this node has lost
 

@@ -26,16 +26,17 @@ struct Trees: Sendable {
     private var trees: [SumTree] = []
     private var partitioning: Partitioning
     private let loop: Int
-    private let loops: Int
+    /// The partitions of this loop, ascending.
+    private var own: [PartitionID]
     /// Leaves that this pass has changed; some more than once.
-    private var touched: [TreeLog.LeafName] = []
+    private var touched: [(partition: PartitionID, leaf: Int)] = []
     /// Partitions whose trees are to be logged as a whole.
     private var whole: [PartitionID] = []
     /// Partitions whose cuts are to be logged.
     private var moved: [PartitionID] = []
     private var lastNumber = Self.numbersStart
     private var loggedBytes = 0
-    /// While the log is summed up: the partition that is next, where the new log begins, and what
+    /// While the log is summed up: which of `own` is next, where the new log begins, and what
     /// was written so far.
     private var summary: (next: Int, from: UInt64, bytes: Int)?
     /// What all trees take as they were written last: they are not written anew before as much has
@@ -45,9 +46,9 @@ struct Trees: Sendable {
     /// Whether a record was given back where that one may have read it already.
     private var mustRecount = false
     private var uncounted: [PartitionID] = []
-    /// The partition that is looked over next, and when.
-    private var nextScrub: (partition: Int, atNs: UInt64) = (0, 0)
-    /// The partition whose leaves are looked at next.
+    /// Which of `own` is looked over next, and when.
+    private var nextScrub: (place: Int, atNs: UInt64) = (0, 0)
+    /// Whose leaves are looked at next, likewise.
     private var nextLook = 0
     /// Partitions that differ elsewhere, it may be by their trees and not by their keys.
     private var suspected: [PartitionID] = []
@@ -63,20 +64,34 @@ struct Trees: Sendable {
     init(_ partitioning: Partitioning, loop: Int, loops: Int) {
         self.partitioning = partitioning
         self.loop = loop
-        self.loops = loops
+        own = partitioning.all.filter { partitioning.shard(of: $0, among: loops) == loop }
         trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
     }
 
     /// What a start has found.
     mutating func start(with found: [SumTree]) {
-        trees = found
-        // Those of others are theirs.
-        for index in trees.indices where index % loops != loop {
-            trees[index] = SumTree(isKnown: true)
+        for partition in own { trees[partition.index] = found[partition.index] }
+        uncounted = own.filter { !trees[$0.index].isKnown }
+    }
+
+    /// The log stays as it is: a start splits what it finds in the same way.
+    mutating func split(_ split: Split, _ bug: DeliberateBug) {
+        touched = touched.map { partition, leaf in
+            let each = Segments.count(of: split.finer, scale: trees[partition.index].scale)
+            return (split.parts(of: partition)[leaf / each], leaf % each)
         }
-        uncounted = partitioning.all.filter {
-            $0.index % loops == loop && !trees[$0.index].isKnown
+        trees = trees.flatMap { tree in
+            let parts = tree.split(into: split.partCount)
+            return bug == .splitMixesTrees ? parts.reversed() : parts
         }
+        partitioning = split.finer
+        if let partition = recount?.partition, lookingSinceNs != nil { lookOver(partition) }
+        (recount, mustRecount, summary) = (nil, false, nil)
+        (own, whole, moved) = (split.parts(of: own), split.parts(of: whole), split.parts(of: moved))
+        (uncounted, damaged) = (split.parts(of: uncounted), split.parts(of: damaged))
+        suspected = split.parts(of: suspected)
+        (trusts, lookedOver) = (split.handDown(trusts), split.handDown(lookedOver))
+        nextScrub.place *= split.partCount
     }
 
     /// The partition's tree; nil as long as it is not known.
@@ -118,10 +133,7 @@ struct Trees: Sendable {
 
     /// Partitions of this shard that have records, as far as is known, ascending.
     var inUse: [PartitionID] {
-        partitioning.all.filter { partition in
-            partition.index % loops == loop
-                && (!trees[partition.index].isKnown || trees[partition.index].total.count > 0)
-        }
+        own.filter { !trees[$0.index].isKnown || trees[$0.index].total.count > 0 }
     }
 
     // MARK: Changes
@@ -141,7 +153,7 @@ struct Trees: Sendable {
         let leaf = Segments.index(of: position, partitioning, scale: scale)
         let count = Segments.count(of: partitioning, scale: scale)
         trees[partition.index].replace(old, with: new, in: leaf, of: count)
-        touched.append(TreeLog.LeafName(partition: partition.index, leaf: leaf))
+        touched.append((partition, leaf))
         if recount?.partition == partition, bug != .countsOverStores {
             recount?.note(name, position, partitioning, from: old, to: new, bug)
         }
@@ -193,21 +205,20 @@ struct Trees: Sendable {
     }
 
     /// All that is stored is deleted in this pass's batch.
-    mutating func dropAll(_ partitioning: Partitioning) {
-        self.partitioning = partitioning
+    mutating func dropAll() {
         trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
         touched = []
         uncounted = []
         recount = nil
         mustRecount = false
         moved = []
-        whole = partitioning.all.filter { $0.index % loops == loop }
+        whole = own
     }
 
     /// The same of one partition.
     mutating func drop(_ partition: PartitionID) {
         trees[partition.index] = SumTree(isKnown: true)
-        touched.removeAll { $0.partition == partition.index }
+        touched.removeAll { $0.partition == partition }
         uncounted.removeAll { $0 == partition }
         if recount?.partition == partition { recount = nil }
         moved.removeAll { $0 == partition }
@@ -221,18 +232,18 @@ struct Trees: Sendable {
         guard !touched.isEmpty || !whole.isEmpty || !moved.isEmpty else { return }
         var value: [UInt8] = []
         if !whole.isEmpty {
-            for partition in whole {
-                TreeLog.append(trees[partition.index], of: partition, to: &value)
-            }
+            for partition in whole { append(partition, to: &value) }
             whole = []
         }
         for partition in moved {
-            TreeLog.append(cutMs: trees[partition.index].cutMs, of: partition, to: &value)
+            TreeLog.append(
+                cutMs: cutMs(of: partition), of: partitioning.name(of: partition), to: &value)
         }
         moved = []
         if !touched.isEmpty {
-            let leaves = touched.map {
-                TreeLog.Leaf($0, sum: trees[Int($0.partition)][Int($0.leaf)])
+            let leaves = touched.map { partition, leaf in
+                let name = TreeLog.LeafName(partition: partitioning.name(of: partition), leaf: leaf)
+                return TreeLog.Leaf(name, sum: trees[partition.index][leaf])
             }
             TreeLog.append(leaves, to: &value)
             touched.removeAll(keepingCapacity: touched.count < 4096)
@@ -240,7 +251,7 @@ struct Trees: Sendable {
         lastNumber += 1
         loggedBytes += value.count
         if summary == nil, loggedBytes > max(Self.logBytesMax, summaryBytes) {
-            summary = (loop, lastNumber, 0)
+            summary = (0, lastNumber, 0)
         }
         sumUp(into: &value, add)
         add(.put(.trees, key: TreeLog.key(loop: loop, lastNumber), value: value))
@@ -249,7 +260,7 @@ struct Trees: Sendable {
     /// Writes the next tree anew, and after the last one drops what came before all of them.
     private mutating func sumUp(into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void) {
         guard let (next, from, bytes) = summary else { return }
-        guard next < partitioning.count else {
+        guard next < own.count else {
             add(
                 .deleteRange(
                     .trees, from: TreeLog.key(loop: loop, 0), to: TreeLog.key(loop: loop, from)))
@@ -259,8 +270,12 @@ struct Trees: Sendable {
             return
         }
         let size = value.count
-        TreeLog.append(trees[next], of: PartitionID(rawValue: UInt16(next)), to: &value)
-        summary = (next + loops, from, bytes + value.count - size)
+        append(own[next], to: &value)
+        summary = (next + 1, from, bytes + value.count - size)
+    }
+
+    private func append(_ partition: PartitionID, to value: inout [UInt8]) {
+        TreeLog.append(trees[partition.index], of: partitioning.name(of: partition), to: &value)
     }
 
     // MARK: Counting
@@ -298,16 +313,16 @@ struct Trees: Sendable {
     /// most others, and the scale that it is to have.
     private mutating func nextToRefine(_ scope: Scope) -> (PartitionID, scale: Int)? {
         let scaleMax = min(scope.settings.treeScaleMax, Segments.scaleMax(of: partitioning))
-        guard scaleMax > 0 else { return nil }
+        guard scaleMax > 0, !own.isEmpty else { return nil }
         for _ in 0..<Self.partitionsPerTick {
-            nextLook = nextLook + loops < partitioning.count ? nextLook + loops : loop
-            let tree = trees[nextLook]
+            nextLook = (nextLook + 1) % own.count
+            let tree = trees[own[nextLook].index]
             let leaves = Segments.count(of: partitioning, scale: tree.scale)
             guard tree.isKnown, tree.scale < scaleMax,
                 Int(tree.total.count) > leaves * scope.settings.leafKeysMax
             else { continue }
             let scale = min(tree.scale + Self.scaleStep, scaleMax)
-            return (PartitionID(rawValue: UInt16(nextLook)), scale)
+            return (own[nextLook], scale)
         }
         return nil
     }
@@ -316,17 +331,18 @@ struct Trees: Sendable {
     /// disk has lost, or changed, shows by then.
     private mutating func nextToScrub(_ scope: Scope) -> PartitionID? {
         let nowNs = scope.now.monotonicNs
-        let pauseNs = scope.settings.scrubPeriodNs / UInt64(max(1, partitioning.count / loops))
+        guard !own.isEmpty else { return nil }
+        let pauseNs = scope.settings.scrubPeriodNs / UInt64(own.count)
         guard nextScrub.atNs > 0 else {
-            nextScrub = (loop, nowNs + pauseNs)
+            nextScrub = (0, nowNs + pauseNs)
             return nil
         }
         // An admin may have set another period.
         nextScrub.atNs = min(nextScrub.atNs, nowNs + pauseNs)
         guard nowNs >= nextScrub.atNs else { return nil }
-        let next = nextScrub.partition
-        nextScrub = (next + loops < partitioning.count ? next + loops : loop, nowNs + pauseNs)
-        return PartitionID(rawValue: UInt16(next))
+        let next = nextScrub.place
+        nextScrub = ((next + 1) % own.count, nowNs + pauseNs)
+        return own[next]
     }
 
     /// Takes in what was read for counting; false where it was not for that.

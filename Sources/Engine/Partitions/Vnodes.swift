@@ -19,6 +19,8 @@ private struct Vnode: Sendable {
     var keyChange = 0
     /// How many there were before that; nil until the disk has been counted.
     var keysBefore: Int?
+    /// Whether these are only its share of a partition that was split.
+    var isGuessed = false
     /// When they expire.
     var deadlines: DeadlineTally
     /// While the disk is being counted: `keyChange` when that began, and the deadlines that have
@@ -86,6 +88,21 @@ public struct Vnodes: Sendable {
         return vnode.stage != .serving || load <= vnode.staleLoads
     }
 
+    /// Parts share their partition's keys evenly, until they are counted.
+    mutating func split(_ split: Split) {
+        let count = split.partCount
+        vnodes = vnodes.flatMap { vnode in
+            (0..<count).map { place in
+                var part = vnode
+                part.keyChange = vnode.keyChange.share(place, of: count)
+                part.keysBefore = vnode.keysBefore?.share(place, of: count)
+                part.deadlines = vnode.deadlines.share(place, of: count)
+                (part.isGuessed, part.recount) = (true, nil)
+                return part
+            }
+        }
+    }
+
     // MARK: Keys
 
     /// By how much the keys of each partition have become more or fewer; empty where nothing has
@@ -98,6 +115,7 @@ public struct Vnodes: Sendable {
     /// Whether it is known how many keys the partition has.
     public func hasCounted(_ partition: PartitionID) -> Bool {
         partition.index < vnodes.count && vnodes[partition.index].keysBefore != nil
+            && !vnodes[partition.index].isGuessed
     }
 
     /// Whether keys came or went since counting began: a scan may have seen them, or not.
@@ -154,6 +172,7 @@ public struct Vnodes: Sendable {
         // Not where it was dropped meanwhile.
         guard let meanwhile = vnodes[index].recount.take() else { return }
         vnodes[index].keysBefore = found.live - meanwhile.keyChange
+        vnodes[index].isGuessed = false
         vnodes[index].deadlines = found.deadlines
         vnodes[index].deadlines.add(meanwhile.deadlines)
     }

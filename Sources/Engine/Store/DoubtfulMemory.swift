@@ -23,6 +23,14 @@ struct DoubtfulMemory {
         doubts.append(Doubt(partition: partition, batch: batch, left: cache.slotCount))
     }
 
+    mutating func split(_ split: Split) {
+        doubts = doubts.flatMap { doubt in
+            split.parts(of: doubt.partition).map {
+                Doubt(partition: $0, batch: doubt.batch, left: doubt.left)
+            }
+        }
+    }
+
     /// Looks at so many slots.
     mutating func sweep(_ steps: Int, _ partitioning: Partitioning, _ cache: inout ObjectCache) {
         guard cache.slotCount > 0 else { return doubts = [] }

@@ -533,7 +533,7 @@ struct ObjectStore: Sendable {
     /// Everything that this shard has stored is deleted in this pass's batch.
     mutating func dropAll(_ scope: inout Scope) {
         if scope.bug != .flushKeepsMemory { cache.removeAll() }
-        if scope.bug != .treesOutliveFlush { trees.dropAll(scope.routing.partitioning) }
+        if scope.bug != .treesOutliveFlush { trees.dropAll() }
         vnodes.dropAll(
             scope.routing.partitioning, batch: scope.batches.open, nowMs: scope.now.wallMs)
     }
@@ -548,6 +548,12 @@ struct ObjectStore: Sendable {
         }
         scope.batches.noteStore()
         cache.beginSweep()
+    }
+
+    mutating func split(_ split: Split, _ scope: Scope) {
+        trees.split(split, scope.bug)
+        vnodes.split(split)
+        doubtful.split(split)
     }
 
     /// Partitions were dealt out anew, in a cluster that was found empty. What has come since must

@@ -20,7 +20,7 @@ internal import Records
 /// Confined to its shard.
 struct Freshness: Sendable {
     private struct Doubt: Sendable {
-        let partition: PartitionID
+        var partition: PartitionID
         /// Replicas that have said how far they have purged.
         var heard: [NodeNumber] = []
         /// The one that has purged most, where that is more than here.
@@ -86,13 +86,25 @@ struct Freshness: Sendable {
             guard !doubt.heard.contains(node),
                 scope.routing.others(of: partition).contains(node)
             else { continue }
-            let position = scope.routing.partitioning.positions(of: partition).lowerBound
-            let question = TreeQuestion.cut(
-                position: position.rawValue, cutMs: trees.cutMs(of: partition))
-            let id = QuestionKind.freshness.id(UInt32(partition.rawValue))
-            scope.send(
-                .tree(id: id, question), to: node, about: scope.routing.replicas(of: partition))
+            scope.askForCut(of: partition, node, trees)
         }
+    }
+
+    func askAll(_ exchanges: Exchanges, _ trees: Trees, _ scope: inout Scope) {
+        for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
+    }
+
+    /// Those who were ahead have refused to answer: they get their time once more.
+    mutating func split(_ split: Split, _ scope: Scope) {
+        doubts = doubts.filter { !$0.isOver }.flatMap { doubt in
+            split.parts(of: doubt.partition).map { part in
+                var doubt = doubt
+                doubt.partition = part
+                return doubt
+            }
+        }
+        openCount = doubts.count
+        if deadlineNs < .max { deadlineNs = scope.now.monotonicNs + Self.patienceNs }
     }
 
     /// A replica has answered.
@@ -102,7 +114,10 @@ struct Freshness: Sendable {
         _ id: UInt64, cutMs: UInt64?, by node: NodeNumber, _ exchanges: inout Exchanges,
         _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
-        let partition = PartitionID(rawValue: UInt16(truncatingIfNeeded: id >> 32))
+        let name = PartitionName(rawValue: UInt16(truncatingIfNeeded: id >> 32))
+        guard let (partition, partitioning) = scope.routing.partitioning.meaning(of: name),
+            partitioning == scope.routing.partitioning
+        else { return }
         if exchanges.fillings[partition] != nil {
             return exchanges.noteCut(of: partition, cutMs, by: node, &objects, &scope)
         }
@@ -176,6 +191,17 @@ struct Freshness: Sendable {
         }
         // Whose word is waited for may be lost for good by now.
         for place in doubts.indices { decide(place, &exchanges, &scope) }
-        for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
+        askAll(exchanges, trees, &scope)
+    }
+}
+
+extension Scope {
+    /// Asks another replica up to when it has purged the partition. `Freshness` gets the answer.
+    mutating func askForCut(of partition: PartitionID, _ node: NodeNumber, _ trees: Trees) {
+        let position = routing.partitioning.positions(of: partition).lowerBound
+        let question = TreeQuestion.cut(
+            position: position.rawValue, cutMs: trees.cutMs(of: partition))
+        let id = QuestionKind.freshness.id(UInt32(routing.partitioning.name(of: partition).rawValue))
+        send(.tree(id: id, question), to: node, about: routing.replicas(of: partition))
     }
 }

@@ -3,6 +3,7 @@ internal import Engine
 internal import Essentials
 internal import Logging
 internal import Membership
+internal import Placement
 internal import Platform
 internal import RESP
 internal import Settings
@@ -49,13 +50,13 @@ final class ControlShell {
 
     init(
         _ host: any ControlHost, _ services: any ControlServices, topology: Topology,
-        consensus: RaftStored
+        consensus: RaftStored, promise: Preparation?
     ) {
         self.host = host
         self.services = services
         facts = NodeFacts(storage: services.storage)
         plane = ControlPlane(
-            id: services.nodeID, topology: topology, consensus: consensus,
+            id: services.nodeID, topology: topology, consensus: consensus, promise: promise,
             seed: random.next())
         detector = DetectorShell(host, services, seed: random.next())
         clock = ClockShell(host, services, topology)
@@ -211,6 +212,7 @@ final class ControlShell {
         case .adopt(let topology): adopt(topology)
         case .holdWrites(let areHeld):
             services.tellShards(.writesHeld(areHeld))
+        case .promise(let preparation): store(promise: preparation)
         case .inspect(let preparation): inspect(preparation)
         case .gather(let node): gather(for: node)
         case .accepted(let id): finish(id, nil)
@@ -260,6 +262,14 @@ final class ControlShell {
     private func store(_ topology: Topology) {
         let facts = facts
         store("the topology", { () throws(StorageError) in try facts.store(topology) }) {
+            $0.queue.followed()
+            $0.carryOut()
+        }
+    }
+
+    private func store(promise: Preparation?) {
+        let facts = facts
+        store("a promise", { () throws(StorageError) in try facts.store(promise: promise) }) {
             $0.queue.followed()
             $0.carryOut()
         }
@@ -357,6 +367,13 @@ final class ControlShell {
                     "plan": .integer(Int(clamping: plan.number)), "state": .text("\(plan.state)"),
                     "vnodes": .integer(plan.moves),
                 ])
+        }
+        if topology.partitioning != before.partitioning {
+            services.log.info(
+                "partitions are split", ["partitions": .integer(topology.partitioning.count)])
+        }
+        if topology.n != before.n {
+            services.log.info("keys get another number of replicas", ["n": .integer(topology.n)])
         }
         if topology.flushStamp > before.flushStamp {
             services.log.warn("all data of the cluster is flushed", [:])

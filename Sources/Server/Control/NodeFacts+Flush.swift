@@ -33,13 +33,15 @@ extension NodeFacts {
         for partition in partitions {
             batch.append(RecordKey.deletion(of: partition, partitioning))
         }
-        for (account, target, partition) in try hintAccounts() where partitions.contains(partition)
-        {
-            let range = HintRecord.range(target, partitioning.positions(of: partition))
+        for (account, target, name) in try hintAccounts() {
+            guard let (partition, earlier) = partitioning.meaning(of: name),
+                partitioning.parts(of: partition, in: earlier).allSatisfy(partitions.contains)
+            else { continue }
+            let range = HintRecord.range(target, earlier.positions(of: partition))
             batch.deleteRange(from: range.start, to: range.end, in: .hints)
             batch.delete(account, in: .hints)
         }
-        batch.append(TreeLog.dropping(partitions))
+        batch.append(TreeLog.dropping(partitions, partitioning))
         let mark = FlushMark(shard: 0, shards: 1, stamp: stamp)
         batch.put(mark.key, mark.value, in: .meta)
         try write(batch)
@@ -59,7 +61,7 @@ extension NodeFacts {
         return marks
     }
 
-    private func hintAccounts() throws(StorageError) -> [([UInt8], NodeNumber, PartitionID)] {
+    private func hintAccounts() throws(StorageError) -> [([UInt8], NodeNumber, PartitionName)] {
         try records(in: .hints, from: HintRecord.accountsStart, to: HintRecord.accountsEnd)
             .compactMap { key, _ in
                 guard let (target, partition) = try? HintRecord.parseAccountKey(key) else {

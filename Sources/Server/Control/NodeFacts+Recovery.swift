@@ -17,6 +17,7 @@ extension NodeFacts {
             _ = try storedID()
             _ = try topology()
             _ = try consensus()
+            _ = try promise()
         } catch {
             storage.close()
             throw error
@@ -34,6 +35,7 @@ extension NodeFacts {
         try forget(NodeFactKey.topology) { () throws(StorageError) in _ = try topology() }
         try forget(NodeFactKey.raftBallot) { () throws(StorageError) in _ = try ballot() }
         try forget(NodeFactKey.raftSnapshot) { () throws(StorageError) in _ = try consensus() }
+        try forget(NodeFactKey.promise) { () throws(StorageError) in _ = try promise() }
         guard let topology = try topology() else { return }
         if topology.members.count == 1, try storedID() == nil {
             try putID(topology.members[0].id)
@@ -84,13 +86,13 @@ extension NodeFacts {
     func noteGaps(of node: NodeNumber, _ topology: Topology) throws(StorageError) {
         var batch = WriteBatch()
         for partition in topology.partitions(sharedBy: node) {
-            batch.put(NodeFactKey.gap(partition), [], in: .meta)
+            batch.put(NodeFactKey.gap(topology.partitioning.name(of: partition)), [], in: .meta)
         }
         try write(batch)
     }
 
-    func gaps() throws(StorageError) -> [PartitionID] {
-        var found: [PartitionID] = []
+    func gaps() throws(StorageError) -> [PartitionName] {
+        var found: [PartitionName] = []
         _ = try storage.scan(
             .meta, from: NodeFactKey.gaps, to: NodeFactKey.gapsEnd, limits: .unlimited
         ) { key, _ in

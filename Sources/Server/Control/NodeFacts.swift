@@ -44,6 +44,25 @@ struct NodeFacts: Sendable {
         try write(batch)
     }
 
+    /// See `ControlPlane.Effect.promise`.
+    func promise() throws(StorageError) -> Preparation? {
+        try decode(NodeFactKey.promise) { reader throws(DecodingError) in
+            Preparation(epoch: try reader.readBigEndian(), attempt: try reader.readBigEndian())
+        }
+    }
+
+    func store(promise: Preparation?) throws(StorageError) {
+        var batch = WriteBatch()
+        if let promise {
+            var bytes: [UInt8] = []
+            for number in [promise.epoch, promise.attempt] { bytes.appendBigEndian(number) }
+            batch.put(NodeFactKey.promise, bytes, in: .meta)
+        } else {
+            batch.delete(NodeFactKey.promise, in: .meta)
+        }
+        try write(batch)
+    }
+
     /// That of the cluster whose backup the directory began with, if it did.
     func restoredTopology() throws(StorageError) -> Topology? {
         try decode(NodeFactKey.restored) { reader throws(DecodingError) in

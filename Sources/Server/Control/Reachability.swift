@@ -141,7 +141,7 @@ final class Reachability: Sendable {
 extension Reachability.State {
     /// How many replicas requests need, reads or writes.
     func quorumNeeded(_ configuration: Configuration) -> Int {
-        let quorums = configuration.consistency(n: topology.n)
+        let quorums = configuration.consistency(n: topology.quorumBase)
         let most = max(quorums.r, quorums.w, quorums.pr, quorums.pw)
         // Where replicas are still to come, those that are there suffice.
         let fewest = topology.partitioning.all.lazy.map {

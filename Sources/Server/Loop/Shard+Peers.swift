@@ -59,7 +59,7 @@ extension Shard: PeerHost {
             .forwarded, .executed, .refused, .control:
             return
         }
-        let target = services.shard(of: topology.partitioning.partition(of: position))
+        let target = services.shard(of: position)
         if target == index {
             apply(.received(consume message, from: node, link: link, header))
         } else {
@@ -112,7 +112,7 @@ extension Shard: PeerHost {
     private static let treesPauseMs: UInt64 = 5000
 
     /// This node lacks something of these partitions.
-    func open(_ gaps: [PartitionID]) { apply(.gapsFound(gaps)) }
+    func open(_ gaps: [PartitionName]) { apply(.gapsFound(gaps)) }
 
     func controlLinkOpened(to node: NodeNumber) { control?.linkOpened(to: node) }
 

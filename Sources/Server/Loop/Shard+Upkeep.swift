@@ -18,7 +18,11 @@ extension Shard: UpkeepHost {
     }
 
     func owns(_ partition: PartitionID) -> Bool {
-        services.shard(of: partition) == index && topology.holders(of: partition).contains(number)
+        isOfThisShard(partition) && topology.holders(of: partition).contains(number)
+    }
+
+    func isOfThisShard(_ partition: PartitionID) -> Bool {
+        topology.partitioning.shard(of: partition, among: services.shardCount) == index
     }
 
     var vnodes: Vnodes { dataPlane.vnodes }

@@ -74,7 +74,7 @@ final class Shard {
     init(
         index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
         topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
-        trees: [SumTree], gaps: [PartitionID]
+        trees: [SumTree], gaps: [PartitionName], holdsWrites: Bool
     ) {
         self.index = index
         self.loop = loop
@@ -90,6 +90,7 @@ final class Shard {
         apply(.hintsFound(hints))
         apply(.treesFound(trees))
         apply(.gapsFound(gaps))
+        if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
         startTimers()
         peers.update(topology, self, services)
@@ -142,8 +143,7 @@ final class Shard {
 
     /// Brings a command to the shard of its key.
     func submit(_ request: consuming Request) {
-        let partition = topology.partitioning.partition(of: request.key.position)
-        let target = services.shard(of: partition)
+        let target = services.shard(of: request.key.position)
         if target == index {
             apply(.requested(consume request))
         } else {

@@ -15,7 +15,7 @@ extension Configuration {
     }
 
     func rules(_ topology: Topology) -> ConsistencyRules {
-        ConsistencyRules(settings: consistency(n: topology.n), topology: topology)
+        ConsistencyRules(settings: consistency(n: topology.quorumBase), topology: topology)
     }
 
     /// What an operator of this node may not have meant: settings that promise less than most
@@ -27,13 +27,14 @@ extension Configuration {
         if let doubt = QuorumReport(quorums).doubt(n: n) { doubts.append(doubt) }
         if self.n != n {
             doubts.append(
-                "'n' is \(self.n) here, but the cluster was made with \(n), and keeps that")
+                "'n' is \(self.n) here, but the cluster has \(n), and keeps that: "
+                    + "'martletctl replicas' changes it")
         }
         let count = topology.partitioning.count
         if partitions != count {
             doubts.append(
-                "'partitions' is \(partitions) here, but the cluster was made with \(count), and "
-                    + "keeps that")
+                "'partitions' is \(partitions) here, but the cluster has \(count), and keeps that: "
+                    + "'martletctl partitions' splits them")
         }
         if let known = topology.member(own), known.zone != zone || known.weight != weight {
             doubts.append(

@@ -183,11 +183,12 @@ public final class Node {
     private func startShards(_ past: Past) throws(StartFailure) {
         let hints: [HintAccountRecord]
         let trees: [SumTree]
-        let gaps: [PartitionID]
+        let gaps: [PartitionName]
+        let promise: Preparation?
         let split = configuration.memorySplit
         let treeScaleMax = Segments.scaleMax(bytesMax: split.trees)
         do throws(StorageError) {
-            gaps = try facts.gaps()
+            (gaps, promise) = (try facts.gaps(), try facts.promise())
             hints = try HintReading.accounts(in: storage)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
@@ -222,10 +223,11 @@ public final class Node {
                         let shard = Shard(
                             index: index, loop: host.loop, services: services, number: number,
                             topology: topology, settings: settings, hints: own, trees: trees,
-                            gaps: ownGaps)
+                            gaps: ownGaps, holdsWrites: promise?.isOpen(at: topology) ?? false)
                         if index == 0 {
                             shard.control = ControlShell(
-                                shard, services, topology: topology, consensus: consensus)
+                                shard, services, topology: topology, consensus: consensus,
+                                promise: promise)
                         }
                         return shard
                     }

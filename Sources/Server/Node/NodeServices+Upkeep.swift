@@ -12,8 +12,8 @@ extension NodeServices: UpkeepServices {
     /// How long upkeep waits for a loop.
     private static let patienceMs: UInt64 = 1000
 
-    func run(at partition: PartitionID, _ work: @escaping @Sendable (any UpkeepHost) -> Void) {
-        mailboxes[shard(of: partition)].send(
+    func run(at position: Position, _ work: @escaping @Sendable (any UpkeepHost) -> Void) {
+        mailboxes[shard(of: position)].send(
             .call { host in if let shard = host.shard { work(shard) } })
     }
 
@@ -25,23 +25,28 @@ extension NodeServices: UpkeepServices {
         return max(settings.backgroundRateMin, Int(rate))
     }
 
-    func heal(_ partitions: [PartitionID], keys: [ObjectKey]) -> UInt64? {
+    func heal(_ arcs: [ClosedRange<Position>], keys: [ObjectKey]) -> UInt64? {
         let times = try? collect(timeoutMs: Self.patienceMs) { shard in
             let partitioning = shard.topology.partitioning
             let own = keys.filter { shard.owns(partitioning.partition(of: $0.position)) }
+            let partitions = arcs.flatMap(partitioning.partitions(of:))
             shard.apply(.damageFound(partitions.filter(shard.owns), keys: own))
             return shard.now.monotonicNs
         }
         return times?.min()
     }
 
-    func whole(among partitions: [PartitionID], sinceNs: UInt64) -> Set<PartitionID> {
-        let found = try? collect(timeoutMs: Self.patienceMs) { shard -> [PartitionID] in
+    func whole(
+        among arcs: [ClosedRange<Position>], sinceNs: UInt64
+    ) -> Set<ClosedRange<Position>> {
+        let found = try? collect(timeoutMs: Self.patienceMs) { shard -> [ClosedRange<Position>] in
             // What was given back may still be on its way to the disk.
             guard shard.writeStores() else { return [] }
             let healing = shard.dataPlane.healing
-            return partitions.filter {
-                self.shard(of: $0) == shard.index && healing.isWhole($0, sinceNs: sinceNs)
+            return arcs.filter { arc in
+                shard.topology.partitioning.partitions(of: arc).allSatisfy {
+                    shard.isOfThisShard($0) && healing.isWhole($0, sinceNs: sinceNs)
+                }
             }
         }
         return Set((found ?? []).joined())
@@ -61,8 +66,7 @@ extension NodeServices: UpkeepServices {
     }
 
     func tellExpiry(of key: ObjectKey) {
-        let partitioning = reachability.current.topology.partitioning
-        _ = mailboxes[shard(of: partitioning.partition(of: key.position))].send(
+        _ = mailboxes[shard(of: key.position)].send(
             .expiryFound(key), unlessWaiting: Shard.mailboxCommandsMax)
     }
 

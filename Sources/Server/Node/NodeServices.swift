@@ -43,6 +43,9 @@ final class NodeServices: Sendable {
     /// Asks the whole node to stop in order.
     let requestStop: @Sendable () -> Void
 
+    /// As the ring was cut at the start.
+    private let partitioning: Partitioning
+
     let lives: PeerLives
     let founding: Founding
 
@@ -60,6 +63,7 @@ final class NodeServices: Sendable {
         self.log = log
         self.storage = storage
         self.descriptors = descriptors
+        partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
         lives = PeerLives(life: past.life, previousLife: past.previousLife)
@@ -89,8 +93,13 @@ final class NodeServices: Sendable {
 
     var shardCount: Int { hosts.count }
 
-    /// The shard that owns a partition: neighbours go to different ones.
-    func shard(of partition: PartitionID) -> Int { partition.index % hosts.count }
+    /// The shard that owns a position, however often partitions are split.
+    func shard(of position: Position) -> Int { partitioning.shard(of: position, among: hosts.count) }
+
+    /// Nil for a name that no partition of this cluster can have.
+    func shard(of name: PartitionName) -> Int? {
+        partitioning.meaning(of: name).map { $1.shard(of: $0, among: hosts.count) }
+    }
 
     /// Whether peers are to be read from: not while what they write piles up for a disk that lags.
     var acceptsPeerWrites: Bool { !lateWriters.contains { $0.isFull } }

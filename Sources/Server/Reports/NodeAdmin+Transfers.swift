@@ -102,6 +102,20 @@ extension NodeAdmin {
         return try transfers()
     }
 
+    func split(into partitions: Int) throws(AdminError) -> TransferReport {
+        try reshape(.split(partitions: partitions))
+    }
+
+    func replicate(_ n: Int) throws(AdminError) -> TransferReport { try reshape(.replicate(n: n)) }
+
+    private func reshape(_ change: TopologyChange) throws(AdminError) -> TransferReport {
+        if let refusal = services.reachability.current.topology.refusal(ofShape: change) {
+            throw .refused(refusal.description)
+        }
+        try decide(change)
+        return try transfers()
+    }
+
     /// Those who are to hold something, and so can be told to hold more, less or nothing.
     private func stayingMembers(
         _ words: [String], _ topology: Topology

@@ -42,7 +42,7 @@ final class NodeAdmin: AdminBackend {
         let nowNs = SystemClock.monotonicNs()
         let total = ShardFigures.sum(readings.map(\.figures))
         let partitions = topology.partitioning.count
-        let quorums = configuration.consistency(n: topology.n)
+        let quorums = configuration.consistency(n: topology.quorumBase)
         return StatusReport(
             clusterID: topology.clusterID.description, number: Int(number.rawValue),
             id: services.nodeID.description,
@@ -159,13 +159,13 @@ final class NodeAdmin: AdminBackend {
                 copy: KeyReport.Replica.Copy(replica.copy, nowMs: services.clock.nowMs()))
         }
         let placement = state.topology.placement
-        let fallbacks = placement.fallbacks(
-            of: description.partition, count: state.topology.members.count)
+        let partition = placement.partitioning.partition(of: key.position)
+        let fallbacks = placement.fallbacks(of: partition, count: state.topology.members.count)
         let rules = configuration.rules(state.topology)
         let consistency = rules.resolve(ConsistencyOverride(), for: key.bytes)
         return KeyReport(
             key: key.bytes, slot: Int(key.position.slot), position: key.position.rawValue,
-            partition: description.partition.index, replicas: replicas,
+            partition: partition.index, replicas: replicas,
             fallbacks: fallbacks.map { Int($0.rawValue) },
             hints: description.hints.map { hint in
                 KeyReport.Hint(
@@ -178,8 +178,7 @@ final class NodeAdmin: AdminBackend {
 
     /// Asks the shard of the key, which asks all replicas.
     private func describe(_ key: ObjectKey) throws(AdminError) -> KeyDescription {
-        let partitioning = services.reachability.current.topology.partitioning
-        let shard = services.shard(of: partitioning.partition(of: key.position))
+        let shard = services.shard(of: key.position)
         let timeoutMs = min(UInt64(configuration.requestTimeoutMs), Self.replicaTimeoutMsMax)
         let latch = Latch<KeyDescription>()
         services.mailboxes[shard].send(

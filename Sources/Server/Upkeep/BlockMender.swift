@@ -23,7 +23,8 @@ internal import Storage
 struct BlockMender: Sendable {
     private struct Damage: Sendable {
         let blocks: DamagedBlocks
-        let partitions: [PartitionID]
+        /// By their positions: they may be split before the round is over.
+        let partitions: [ClosedRange<Position>]
     }
 
     /// Of one round; others are met again.
@@ -45,7 +46,7 @@ struct BlockMender: Sendable {
         let isOverdue = toldNs.map { $0 + Self.roundNsMax < SystemClock.monotonicNs() } ?? false
         if waiting.isEmpty || isOverdue { try begin(services) }
         guard !waiting.isEmpty else { return }
-        let partitions = Set(waiting.flatMap(\.partitions)).sorted()
+        let partitions = Self.partitions(of: waiting)
         guard let toldNs else {
             services.storage.forgetCachedBlocks()
             return toldNs = services.heal(partitions, keys: [])
@@ -73,20 +74,21 @@ struct BlockMender: Sendable {
         if !mended.isEmpty, try !finish(services) { return }
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
-        func index(of key: [UInt8]) -> Int {
-            partitioning.partition(of: RecordKey.position(of: key)).index
-        }
         waiting = try services.storage.findDamagedBlocks(countMax: Self.countMax).map { blocks in
-            let indices = index(of: blocks.start)...index(of: blocks.end)
-            return Damage(
-                blocks: blocks, partitions: indices.map { PartitionID(rawValue: UInt16($0)) })
+            let positions = RecordKey.position(of: blocks.start)...RecordKey.position(of: blocks.end)
+            let partitions = partitioning.partitions(of: positions).map(partitioning.positions(of:))
+            return Damage(blocks: blocks, partitions: partitions)
         }
+    }
+
+    private static func partitions(of all: [Damage]) -> [ClosedRange<Position>] {
+        Set(all.flatMap(\.partitions)).sorted { $0.lowerBound < $1.lowerBound }
     }
 
     /// False where some loop is too busy to hear of it.
     private func finish(_ services: any UpkeepServices) throws(StorageError) -> Bool {
         services.storage.forgetCachedBlocks()
-        let partitions = Set(mended.flatMap(\.partitions)).sorted()
+        let partitions = Self.partitions(of: mended)
         guard services.heal(partitions, keys: []) != nil else { return false }
         // Merged with what was given back, a table lies elsewhere on the disk, and has another
         // name: backups would go on using the damaged copy that they have under this one.
@@ -99,7 +101,7 @@ struct BlockMender: Sendable {
 
     /// Takes out those in whose blocks nothing is that is not elsewhere by now.
     private mutating func takeReady(
-        _ whole: Set<PartitionID>, _ services: any UpkeepServices
+        _ whole: Set<ClosedRange<Position>>, _ services: any UpkeepServices
     ) throws(StorageError) -> [Damage] {
         let endNs = SystemClock.monotonicNs() + Self.stepNs
         var (ready, left, later): ([Damage], [Damage], [Damage]) = ([], [], [])

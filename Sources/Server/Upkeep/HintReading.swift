@@ -42,10 +42,11 @@ enum HintReading {
         var counted: [[UInt8]: HintRecord.Account] = [:]
         for account in known {
             let age = try? HintRecord.parseAccountValue(account.value, wallMs: 0, ageMsMax: 0)
-            counted[HintRecord.accountKey(account.target, account.partition)] =
-                HintRecord.Account(
+            for name in partitioning.partitions(named: account.partition).map(partitioning.name) {
+                counted[HintRecord.accountKey(account.target, name)] = HintRecord.Account(
                     records: 0, bytes: 0, ageMs: age?.ageMs ?? 0,
                     dirtySinceMs: age?.dirtySinceMs ?? 0)
+            }
         }
         _ = try storage.scanReadable(
             .hints, from: HintRecord.accountsEnd, to: nil, limits: .unlimited,
@@ -55,7 +56,7 @@ enum HintReading {
             guard let hint = try? HintRecord.parseKey(name),
                 let target = try? HintRecord.parseTarget(name)
             else { return true }
-            let partition = partitioning.partition(of: hint.position)
+            let partition = partitioning.name(of: partitioning.partition(of: hint.position))
             let none = HintRecord.Account(records: 0, bytes: 0, ageMs: 0, dirtySinceMs: 0)
             counted[HintRecord.accountKey(target, partition), default: none].records += 1
             counted[HintRecord.accountKey(target, partition), default: none].bytes +=

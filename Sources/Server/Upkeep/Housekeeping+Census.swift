@@ -28,19 +28,26 @@ extension Housekeeping {
 
     /// One step of a round.
     struct CensusStep: Sendable {
-        var partition: PartitionID
+        let partitioning: Partitioning
+        var partition = PartitionID(rawValue: 0)
         /// Until every partition was counted once.
-        var isFirstRound: Bool
+        var isFirstRound = true
         /// Whether it has left out any so far, since they were written to.
         var hasMissed = false
         var tries = 0
+
+        /// The first of all.
+        init(_ partitioning: Partitioning) { self.partitioning = partitioning }
+
+        var positions: ClosedRange<Position> { partitioning.positions(of: partition) }
     }
 
     func count(_ step: CensusStep) {
-        services.run(at: step.partition) { [self] in begin(step, $0) }
+        services.run(at: step.positions.lowerBound) { [self] in begin(step, $0) }
     }
 
     private func begin(_ step: CensusStep, _ host: any UpkeepHost) {
+        guard step.partitioning == host.topology.partitioning else { return beginAnew(host) }
         let isCounted = step.isFirstRound && host.vnodes.hasCounted(step.partition)
         guard host.owns(step.partition), !isCounted else {
             return goOn(step, pauseMs: step.isFirstRound ? 0 : Self.laterRoundsPauseMsMin, host)
@@ -48,16 +55,21 @@ extension Housekeeping {
         // A scan would miss what is on its way to the disk, and counts as a change already.
         guard !host.isStoring else { return tryAgain(step, host) }
         host.noteCounted(step.partition, nil)
-        let positions = host.topology.partitioning.positions(of: step.partition)
         let isAccepted = services.backgroundWorkers.submit { [self] in
             let startedNs = SystemClock.monotonicNs()
-            let counts = count(positions)
+            let counts = count(step.positions)
             let ms = (SystemClock.monotonicNs() - startedNs) / 1_000_000
-            services.run(at: step.partition) { [self] in
+            services.run(at: step.positions.lowerBound) { [self] in
                 finish(step, counts, ms: ms, $0)
             }
         }
         if !isAccepted { tryAgain(step, host) }
+    }
+
+    /// Partitions were split, which other shards may hear of a moment later.
+    private func beginAnew(_ host: any UpkeepHost) {
+        let step = CensusStep(host.topology.partitioning)
+        host.loop.after(ms: Self.missedPauseMs) { [self] in count(step) }
     }
 
     private func tryAgain(_ step: CensusStep, _ host: any UpkeepHost) {
@@ -99,6 +111,7 @@ extension Housekeeping {
     private func finish(
         _ step: CensusStep, _ counts: KeyCensus?, ms: UInt64, _ host: any UpkeepHost
     ) {
+        guard step.partitioning == host.topology.partitioning else { return beginAnew(host) }
         // The last try counts all the same: a little blurred is better than not at all.
         if host.vnodes.isCountBlurred(step.partition), step.tries + 1 < Self.triesMax {
             return tryAgain(step, host)
@@ -112,14 +125,14 @@ extension Housekeeping {
     }
 
     private func goOn(_ step: CensusStep, pauseMs: UInt64, _ host: any UpkeepHost) {
-        let next = host.topology.partitioning.partition(after: step.partition)
-        let isRoundOver = next.index == 0
-        let nextStep = CensusStep(
-            partition: next, isFirstRound: step.isFirstRound && (!isRoundOver || step.hasMissed),
-            hasMissed: !isRoundOver && step.hasMissed)
+        var nextStep = CensusStep(step.partitioning)
+        nextStep.partition = step.partitioning.partition(after: step.partition)
+        let isRoundOver = nextStep.partition.index == 0
+        nextStep.isFirstRound = step.isFirstRound && (!isRoundOver || step.hasMissed)
+        nextStep.hasMissed = !isRoundOver && step.hasMissed
         let leastMs = isRoundOver && nextStep.isFirstRound ? Self.missedRoundPauseMs : 0
         let pauseMs = max(pauseMs, leastMs)
         guard pauseMs > 0 else { return count(nextStep) }
-        host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self] in count(nextStep) }
+        host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self, nextStep] in count(nextStep) }
     }
 }

@@ -27,7 +27,8 @@ extension Housekeeping {
     private func reclaimNext(_ changes: [[Int]], _ host: any UpkeepHost) {
         let partitioning = host.topology.partitioning
         var sums = [Int](repeating: 0, count: partitioning.count)
-        for part in changes where !part.isEmpty {
+        // Not those of a shard that has split its partitions sooner or later than this one.
+        for part in changes where part.count == sums.count {
             for index in sums.indices { sums[index] += part[index] }
         }
         guard let index = reclaimPlan.withLock({ $0.next(sums) }) else {
@@ -36,7 +37,7 @@ extension Housekeeping {
         let positions = partitioning.positions(of: PartitionID(rawValue: UInt16(index)))
         let isAccepted = services.workers.submit { [self] in
             let isDone = reclaim(positions)
-            services.run(at: PartitionID(rawValue: 0)) { [self] host in
+            services.run(at: Position(rawValue: 0)) { [self] host in
                 let pauseMs = isDone ? Self.reclaimStepPauseMs : Self.reclaimPauseMs
                 reclaim(on: host, afterMs: host.lengthened(pauseMs: pauseMs))
             }

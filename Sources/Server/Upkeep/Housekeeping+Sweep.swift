@@ -22,7 +22,7 @@ extension Housekeeping {
 
     /// - Parameter beganNs: when the walk began that this goes on with; nil: one begins.
     func sweep(from start: [UInt8], beganNs: UInt64? = nil) {
-        services.run(at: PartitionID(rawValue: 0)) { [self] in arm($0, start, beganNs) }
+        services.run(at: Position(rawValue: 0)) { [self] in arm($0, start, beganNs) }
     }
 
     private func arm(_ host: any UpkeepHost, _ start: [UInt8], _ beganNs: UInt64?) {

@@ -58,7 +58,7 @@ final class Housekeeping: Sendable {
         every(Self.quietPeriodMs, host) { $0.flushWhenQuiet() }
         sweep(from: [])
         reclaim(on: host)
-        count(CensusStep(partition: PartitionID(rawValue: 0), isFirstRound: true))
+        count(CensusStep(host.topology.partitioning))
     }
 
     private func every(

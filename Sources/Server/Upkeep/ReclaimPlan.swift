@@ -29,7 +29,8 @@ struct ReclaimPlan {
     }
 
     private mutating func note(_ keys: [Int]) {
-        while keysMax.count < keys.count { keysMax.append(keys[keysMax.count]) }
+        // Partitions that were split have other numbers.
+        if keysMax.count != keys.count { (keysMax, isRewritten) = (keys, []) }
         while isRewritten.count < keys.count { isRewritten.append(false) }
         for index in keys.indices { keysMax[index] = max(keysMax[index], keys[index]) }
     }

@@ -38,16 +38,18 @@ protocol UpkeepServices: AnyObject, Sendable {
     /// Bytes a second that background work may read or write now, of all shards. Waits for them.
     var backgroundRate: Int { get }
 
-    /// Runs `work` on the loop of the shard that has the partition.
-    func run(at partition: PartitionID, _ work: @escaping @Sendable (any UpkeepHost) -> Void)
+    /// Runs `work` on the loop of the shard that has the position.
+    func run(at position: Position, _ work: @escaping @Sendable (any UpkeepHost) -> Void)
     /// Says that the disk has given something damaged, or not at all.
     func noteDamage(_ what: String, _ error: StorageError)
     /// Has the other replicas give back what the disk has lost: see `ShardEvent.damageFound`.
     /// Returns a time of the shards' clocks before which none has begun with it; nil where some
     /// loop is too busy to answer. Waits for them.
-    func heal(_ partitions: [PartitionID], keys: [ObjectKey]) -> UInt64?
-    /// Those of the partitions of which that is done. Waits for the shards.
-    func whole(among partitions: [PartitionID], sinceNs: UInt64) -> Set<PartitionID>
+    func heal(_ arcs: [ClosedRange<Position>], keys: [ObjectKey]) -> UInt64?
+    /// Those of these arcs of the ring of which that is done. Waits for the shards.
+    ///
+    /// - Parameter arcs: each of one partition, or of the parts of one.
+    func whole(among arcs: [ClosedRange<Position>], sinceNs: UInt64) -> Set<ClosedRange<Position>>
     /// The node goes on under new actors, since it is about to forget records. False where some
     /// loop is too busy to answer. Waits for them.
     func renewActors() -> Bool

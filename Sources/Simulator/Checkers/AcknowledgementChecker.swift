@@ -50,7 +50,7 @@ final class AcknowledgementChecker: Checker {
     private func lack(
         of operation: History.Operation, _ dots: [Dot], by topology: Topology, in cluster: Cluster
     ) -> String? {
-        let partition = cluster.sharding.partitioning.partition(of: operation.key.position)
+        let partition = topology.partitioning.partition(of: operation.key.position)
         let holders = topology.holders(of: partition)
         for replicas in topology.writtenSets(of: partition) {
             let copies = Copies(

@@ -42,15 +42,15 @@ final class ConvergenceChecker: Checker {
     private func checkDigests(_ scene: Scene, _ isIncluded: (ObjectKey) -> Bool) {
         let cluster = scene.cluster
         let digests = cluster.nodes.map { node in
-            var sums = [UInt64](repeating: 0, count: cluster.options.partitions)
+            var sums = [UInt64](repeating: 0, count: cluster.partitioning.count)
             for key in node.disk.keys where isIncluded(key) {
-                let partition = cluster.sharding.partitioning.partition(of: key.position).index
+                let partition = cluster.partitioning.partition(of: key.position).index
                 guard let record = cluster.lastingRecord(key, on: node.index) else { continue }
                 sums[partition] ^= xxh3(key.bytes + record)
             }
             return sums
         }
-        for partition in cluster.sharding.partitioning.all {
+        for partition in cluster.partitioning.all {
             let replicas = cluster.replicas(of: partition)
             let sums = replicas.map { digests[$0 - 1][partition.index] }
             if sums.contains(where: { $0 != sums[0] }) {

@@ -59,12 +59,12 @@ final class FenceChecker: Checker {
     private func hasMoved(_ key: ObjectKey, between first: UInt64, and last: UInt64) -> Bool {
         let known = (first...last).compactMap { topologies[$0] }
         return zip(known, known.dropFirst()).contains { before, after in
-            let partition = before.placement.partitioning.partition(of: key.position)
+            let partition = before.partitioning.partition(of: key.position)
+            let part = after.partitioning.partition(of: key.position)
             return before.flushStamp != after.flushStamp
-                || before.placement.partitioning != after.placement.partitioning
                 || before.transfers.isEmpty && after.transfers.isEmpty
                     && before.placement.replicas(of: partition).sorted()
-                        != after.placement.replicas(of: partition).sorted()
+                        != after.placement.replicas(of: part).sorted()
         }
     }
 }

@@ -11,7 +11,7 @@ final class LeftoverChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .healed = observation else { return }
         let cluster = scene.cluster
-        let partitioning = cluster.sharding.partitioning
+        let partitioning = cluster.partitioning
         for node in cluster.members {
             for key in node.disk.keys {
                 cases += 1

@@ -28,7 +28,9 @@ final class MoveChecker: Checker {
         guard case .followed(_, let topology) = observation, topology.epoch > newest?.epoch ?? 0
         else { return }
         defer { newest = topology }
-        guard let earlier = newest, earlier.epoch + 1 == topology.epoch else { return due = [:] }
+        guard let earlier = newest, earlier.epoch + 1 == topology.epoch,
+            earlier.partitioning == topology.partitioning
+        else { return due = [:] }
         for transfer in topology.transfers where transfer.since == topology.epoch {
             guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
                 transfer.stage != .announced
@@ -42,7 +44,10 @@ final class MoveChecker: Checker {
     private func checkDrained(_ before: Transfer, _ topology: Topology, _ scene: Scene) {
         for holder in topology.holders(of: before.partition) {
             let node = scene.cluster[Int(holder.rawValue)]
-            let flights = node.process?.shards.flatMap(\.plane.flights) ?? []
+            // One that is behind a split tells of other partitions, and is waited for.
+            let flights = (node.process?.shards ?? [])
+                .filter { $0.topology.partitioning == topology.partitioning }
+                .flatMap(\.plane.flights)
             for (partition, epoch) in flights where partition == before.partition {
                 cases += 1
                 guard epoch < before.since else { continue }

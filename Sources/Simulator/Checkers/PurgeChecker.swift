@@ -23,9 +23,8 @@ final class PurgeChecker: Checker {
     private func check(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         guard let grave = scene.cluster.graves[key] else { return }
         // What it has there nobody is told before it was compared.
-        let partition = scene.cluster.sharding.partitioning.partition(of: key.position)
         let shards = scene.cluster[node].process?.shards ?? []
-        guard !shards.contains(where: { $0.plane.healing.hasGap(partition) }) else { return }
+        guard !shards.contains(where: { $0.plane.healing.hasGap(at: key.position) }) else { return }
         cases += 1
         // The tombstone itself may, where a replica was away.
         let returned = object.entries.first { entry in

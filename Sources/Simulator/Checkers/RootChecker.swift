@@ -18,7 +18,7 @@ final class RootChecker: Checker {
     }
 
     private func check(_ scene: Scene) {
-        let (cluster, partitioning) = (scene.cluster, scene.cluster.sharding.partitioning)
+        let (cluster, partitioning) = (scene.cluster, scene.cluster.partitioning)
         let all = Set(scene.history.keys + cluster.members.flatMap(\.disk.keys))
         let keys = Dictionary(grouping: all) { partitioning.partition(of: $0.position) }
         for partition in partitioning.all {
@@ -43,7 +43,8 @@ final class RootChecker: Checker {
         /// Nil while the node counts what it holds, or has stores on their way to the disk.
         init?(of partition: PartitionID, _ keys: [ObjectKey], at node: Int, _ cluster: Cluster) {
             guard let process = cluster[node].process, process.unwritten.isEmpty else { return nil }
-            let plane = process.shards[partition.index % process.shards.count].plane
+            let shard = cluster.partitioning.shard(of: partition, among: process.shards.count)
+            let plane = process.shards[shard].plane
             guard !plane.hasOpenBatch, let sum = plane.healing.root(of: partition) else {
                 return nil
             }

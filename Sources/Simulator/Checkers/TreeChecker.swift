@@ -35,7 +35,7 @@ final class TreeChecker: Checker {
         guard let found = cluster[index].disk.trees(cluster.sharding(of: index)) else {
             return scene.fail(self, "\(cluster[index].name) cannot read its trees")
         }
-        let partitioning = cluster.sharding.partitioning
+        let partitioning = cluster.sharding(of: index).partitioning
         var sums = found.map { SumTree(isKnown: true, scale: $0.scale) }
         var isExcused = Array(repeating: false, count: partitioning.count)
         for key in cluster[index].disk.keys {

@@ -79,7 +79,8 @@ public struct PlantedBug: Sendable {
         case .standInGoesOn, .standInReusesActors: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
-            .movesNoTombstones, .countsOverUnion, .fencesByNode:
+            .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
+            .splitMixesTrees:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -203,6 +204,8 @@ public struct PlantedBug: Sendable {
         case .movesNoTombstones: ("who gets a partition is sent no tombstones", 300)
         case .countsOverUnion: ("w is counted over former and next replicas together", 3000)
         case .fencesByNode: ("who is behind is refused for partitions that have not changed", 300)
+        case .splitStrandsHints: ("only one part of a split partition has its hints", 1000)
+        case .splitMixesTrees: ("the parts of a split partition get each other's leaves", 100)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

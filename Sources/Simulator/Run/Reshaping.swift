@@ -1,6 +1,7 @@
 internal import Engine
 internal import Essentials
 internal import Membership
+internal import Placement
 
 /// Members that join, leave and change their weights while clients write and everything else goes
 /// wrong.
@@ -11,7 +12,9 @@ final class Reshaping {
     /// hints are kept, so that none is in the way only until it is given up.
     private static let movesMsMax = 45_000
     /// One step in so many wants something new.
-    private static let wishOneIn = 15
+    private static let wishOneIn = 12
+    /// Runs take longer with each doubling, and the third shows nothing new.
+    private static let partitionsMax = 256
 
     /// What admins want, in the summary.
     enum Wish: String, CaseIterable {
@@ -22,6 +25,8 @@ final class Reshaping {
         case rezone = "another zone"
         case pause = "a plan is paused"
         case abort = "a plan is aborted"
+        case split = "partitions are split"
+        case replicate = "another n"
     }
 
     private let cluster: Cluster
@@ -29,6 +34,9 @@ final class Reshaping {
     private var random: SeededRandom
     private var joinsLeft: Int
     private var leavesLeft: Int
+    /// Whether admins set other n in this run. Nobody is lost for good then: it might be the only
+    /// replica.
+    private let changesN: Bool
     /// The node that has asked to be let in.
     private var newcomer: Int?
     /// Members that are to go.
@@ -44,6 +52,7 @@ final class Reshaping {
         self.random = SeededRandom(seed: random.next())
         joinsLeft = Int.random(in: 1...3, using: &self.random)
         leavesLeft = min(cluster.options.nodes - 1, Int.random(in: 0...2, using: &self.random))
+        changesN = self.random.oneIn(3)
     }
 
     func step() {
@@ -77,22 +86,29 @@ final class Reshaping {
             cluster.crash(member, losesPower: false)
             cluster[member].isRetired = true
         case .weigh:
-            guard let admin = drawRunning(), let member = drawRunning() else { return }
+            guard let member = drawRunning() else { return }
             let weight = Int.random(in: 50...200, using: &random)
-            made.add(Wish.weigh.rawValue)
-            cluster.governance.propose(
-                .weigh(cluster[member].description.id, weight: weight), at: admin)
+            propose(.weigh(cluster[member].description.id, weight: weight), for: .weigh)
         case .rezone:
-            guard let admin = drawRunning(), let member = drawRunning() else { return }
-            made.add(Wish.rezone.rawValue)
-            cluster.governance.propose(
-                .rezone(cluster[member].description.id, zone: "other"), at: admin)
+            guard let member = drawRunning() else { return }
+            propose(.rezone(cluster[member].description.id, zone: "other"), for: .rezone)
+        case .split where cluster.partitioning.count < Self.partitionsMax:
+            propose(.split(partitions: 2 * cluster.partitioning.count), for: .split)
+        case .replicate where changesN:
+            let n = max(1, cluster.options.n + Int.random(in: -1...1, using: &random))
+            propose(.replicate(n: n), for: .replicate)
         case .pause: if steer(.pause) { made.add(Wish.pause.rawValue) }
         // Not with nodes that join: what they have asked twice might let them in again.
         case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
             if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
         }
+    }
+
+    private func propose(_ change: TopologyChange, for wish: Wish) {
+        guard let admin = drawRunning() else { return }
+        made.add(wish.rawValue)
+        cluster.governance.propose(change, at: admin)
     }
 
     /// Returns whether there is a plan, and somebody to ask.
@@ -111,7 +127,7 @@ final class Reshaping {
     /// Whether no write is acknowledged that only one member has.
     private var mayLose: Bool {
         let options = cluster.options
-        return options.acknowledgesDurable && options.consistency.w > 1
+        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN
             && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
             && cluster.members.count > 3
     }

@@ -80,6 +80,9 @@ final class Scanner {
 
     /// The same of DBSIZE.
     func countKeys() {
+        if cluster.partitioning.doublings > 0 {
+            for member in cluster.members { cluster.scans.takeCensus(of: member.index) }
+        }
         let node = cluster.members[Int.random(in: cluster.members.indices, using: &random)].index
         var count: Int?
         cluster.scans.count(at: node) { count = $0 }

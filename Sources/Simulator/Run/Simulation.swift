@@ -135,10 +135,8 @@ final class Simulation {
             scene.history.settle(number, reply, atNs: cluster.timeNs)
         case .damaged(let node, let key, let cause):
             scene.damage.note(key, node: node, cause, atNs: cluster.timeNs)
-        case .hintsEvicted(let node, let partition):
-            let partitioning = cluster.sharding.partitioning
-            for key in scene.history.keys
-            where partitioning.partition(of: key.position) == partition {
+        case .hintsEvicted(let node, let positions):
+            for key in scene.history.keys where positions.contains(key.position) {
                 observe(.damaged(node: node, key, .eviction))
             }
         case .usedFallback(let key, let hasCoordinated):
@@ -359,7 +357,7 @@ final class Simulation {
     /// one node: another one might read a merge that was never repaired.
     private func readEverything() {
         let all = ConsistencyOverride(
-            exactly: Consistency(r: plan.options.n, w: 1, timeoutMs: 5000))
+            exactly: Consistency(r: max(plan.options.n, cluster.placement.replicaCount), w: 1, timeoutMs: 5000))
         let nodes = cluster.members.map(\.index)
         for key in scene.history.keys {
             let one = nodes[Int.random(in: 0..<nodes.count, using: &random)]

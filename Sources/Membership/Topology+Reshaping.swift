@@ -1,0 +1,56 @@
+internal import Essentials
+internal import Placement
+
+/// Another number of partitions, or of replicas.
+extension Topology {
+    /// Whether every change of `earlier` could have led to a ring like this one.
+    func continues(_ earlier: Topology) -> Bool { partitioning.refines(earlier.partitioning) }
+
+    /// Why there cannot be so many partitions or replicas, without the work of planning for it; nil
+    /// where there can, and for other changes.
+    public func refusal(ofShape change: TopologyChange) -> TopologyRefusal? {
+        var next = self
+        do throws(TopologyRefusal) {
+            if case .split(let partitions) = change { try next.split(into: partitions) }
+            if case .replicate(let n) = change { try next.replicate(n) }
+            return nil
+        } catch {
+            return error
+        }
+    }
+
+    mutating func split(into count: Int) throws(TopologyRefusal) {
+        guard Partitioning.isValid(count: count), count >= partitioning.count else {
+            throw .shapeInvalid(
+                "partitions can be split and not merged: their number has to be a power of two "
+                    + "from \(partitioning.count) to \(Partitioning.countMax)")
+        }
+        guard count > partitioning.count else { return }
+        split(into: partitioning.split(into: count), since: epoch + 1)
+    }
+
+    /// Each part stays where its partition is, and goes where that was going. The stage of its way
+    /// begins anew: what members have told of it they have told by another number.
+    mutating func split(into finer: Partitioning, since: UInt64) {
+        let earlier = partitioning
+        placement = placement.split(into: finer)
+        goal = goal?.split(into: finer)
+        transfers = transfers.flatMap { $0.split(into: finer, from: earlier, since: since) }
+    }
+
+    mutating func replicate(_ count: Int) throws(TopologyRefusal) {
+        let range = Self.replicasRange
+        guard range.contains(count) else {
+            throw .shapeInvalid("n is \(range.lowerBound) to \(range.upperBound)")
+        }
+        guard count <= max(n, capacities.count) else {
+            throw .shapeInvalid(
+                "\(count) replicas take as many members, and \(capacities.count) are there to stay: "
+                    + "let more nodes join first")
+        }
+        if let defect = keyspaces.defect(n: count) {
+            throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
+        }
+        n = count
+    }
+}

@@ -1,0 +1,44 @@
+internal import Essentials
+internal import Platform
+
+extension Command {
+    static let partitions = shape(
+        "partitions", "Q", field: "partitions", "Double the number of partitions.",
+        """
+        Splits each partition into equal parts, so that there are Q: twice as many, or any greater
+        power of two up to 16384. More partitions share the data out more evenly among many members,
+        and move in smaller steps. Clients go on reading and writing, and nothing is copied for it;
+        a few parts may be planned to move afterwards, where that is nearer to the members' weights.
+
+        It takes effect at once, also during a plan and with 'rebalance manual', and cannot be taken
+        back: partitions are never merged. The setting 'partitions' is what a cluster is founded with.
+        """)
+
+    static let replicas = shape(
+        "replicas", "N", field: "n", "Give all keys more or fewer replicas.",
+        """
+        Plans that every partition is held by N members, 1 to 9. Clients go on reading and writing.
+        It returns once that is planned: 'martletctl transfers --watch' shows how far it is, and
+        'martletctl abort' takes it back.
+
+        Until the plan is over, QUORUM and ALL count by the greater of the former n and N. Where r and
+        w are set as numbers, raise them before, so that they add up to more than N. The setting 'n'
+        is what a cluster is founded with.
+        """)
+
+    private static func shape(
+        _ name: String, _ argument: String, field: String, _ summary: String, _ details: String
+    ) -> Command {
+        Command(
+            name: name, synopsis: "\(name) \(argument)", summary: summary, details: details,
+            run: { invocation throws(Failure) in
+                let word = try invocation.words(1...1)[0]
+                guard let number = Int(word) else {
+                    throw .usage("\(argument) is a number, not '\(word)'")
+                }
+                let body = JSON.object([JSON.Member(field, .integer(number))])
+                let answer = try invocation.client.send("POST", "/v1/" + name, body: body)
+                return try invocation.show(answer, describe: TransferText.describePlan)
+            })
+    }
+}
