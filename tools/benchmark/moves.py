@@ -1,87 +1,141 @@
-"""Members join, leave, are weighed and lost while clients read and write: how long partitions move,
-how many, and what clients notice of it."""
+"""Members join, leave, are weighed and lost, and the ring is doubled, while clients read and write:
+how long partitions move, how many, and what clients notice of it."""
 
+import collections
 import contextlib
 import dataclasses
 import json
 import math
-import threading
 import time
 import urllib.error
 import urllib.request
 
-from .faults import Drive, Theft, cells, healthy, say, seconds_text, steal_text
-from .repair import BYTES_SENT, SAMPLE, VALUE_SIZE, count_different
-from .report import mebibytes, number
+from . import moves_report, rates
+from .faults import Drive, Theft, healthy, say
+from .ledger import Ledger, judge
+from .repair import BYTES_SENT, VALUE_SIZE, count_different
+from .report import number
 from .rude import Connection, encode
-from .servers import StartError, ask_admin, metric, read_reply, serves, wait_until
+from .runner import DRIVER_SECONDS_MAX
+from .servers import StartError, ask_admin, metric, serves, wait_until
 
-KEYS, KEYS_QUICK = 1_000_000, 50_000
+KEYS, KEYS_QUICK = 5_000_000, 50_000
 SETTINGS = {"n": 3, "r": 2, "w": 2, "wal_sync": 1000}
 JOINERS = 2
-# Half of the default.
-WEIGHT = 50
+# The default.
+WEIGHT = 100
 # To find out what the nodes can carry, and for a part of that: many, since at a steady rate those
 # that wait for an answer must not keep others from being sent.
 CONNECTIONS_BUSY, CONNECTIONS = 16, 64
 LOAD_PART = 0.5
 # Nodes spare clients by what was usual in the last minute, and that is not to be the loading.
 CALM_SECONDS = 60
+# Who writes or reads all keys more slowly, in keys a second, is taken for stuck.
+KEY_RATE_MIN = 2000
 # Of one change, until nothing moves any more.
 MOVE_SECONDS_MAX = 900
 # The control plane gives a change up before that, and says why.
 CHANGE_SECONDS_MAX = 30
 # Only who is gone for two seconds is forgotten; a busy machine may take longer to see that.
 FORGET_SECONDS_MAX = 30
-# Clients go on for so long when nothing moves any more: what was given up is dropped then.
+# Nothing moves for so long at the end: a plan may follow, and what was given up is dropped.
 REST_SECONDS = 1
 # What the killed node was doing for clients has failed by then: a time-out, and some patience.
 IN_FLIGHT_SECONDS = 3
-# In nearly all of the 256 partitions.
-LEDGER_KEYS = 1000
-LEDGER_PAUSE_SECONDS = 0.005
+# Of the vnodes of a move: so many have arrived when a node is killed in its middle.
+KILL_PART = 0.25
+# Long enough for the others to take it for gone.
+DOWN_SECONDS = 3
+# The first of the nodes at which there are no clients.
+BYSTANDER = 2
+# Keys whose contexts tell how large all are.
+SIZE_SAMPLE = 500
+# What is sent of a key besides its value and its context as `DGET` has it: position (8), name (16),
+# the record's head and checksum (7), the value's dot, stamp, kind and size (19), less the context's
+# own head (5). See `HandoffEntry` and Object+Coding.swift.
+KEY_OVERHEAD = 45
+# More than the cache of a disk holds, unless it has to be quick.
+SEQUENTIAL_SIZE, SEQUENTIAL_SIZE_QUICK = 1 << 30, 64 << 20
 
-P99_RATIO_MAX = 2
-MOVED_RATIO_MAX = 1.05
-DEVIATION_MAX = 1
+SENDER, RECEIVER = "sender", "receiver"
 
 
 def measure(programs, runner, report):
-    keys = KEYS_QUICK if runner.settings.quick else KEYS
+    is_quick = runner.settings.quick
+    keys = runner.settings.keys or (KEYS_QUICK if is_quick else KEYS)
     report.title("Members come and go")
     martlet = programs.start_martlet("Martlet ×3", nodes=3, **SETTINGS)
-    runner.load(martlet, ["--keys", keys, "--value-size", VALUE_SIZE])
+    say(f"{keys:,} keys are written")
+    pass_all_keys(runner, martlet, keys, "load")
     # At those that stay to the end.
-    clients = Clients(programs, martlet.addresses[:2], keys, 3 if runner.settings.quick else 10)
-    if not runner.settings.quick:
+    clients = Clients(programs, martlet.addresses[:BYSTANDER], keys, 3 if is_quick else 10)
+    if not is_quick:
         clients.alone(CALM_SECONDS)
     report.paragraph(
         f"Three nodes, n=3, r=2, w=2, `wal-sync 1000`; {keys:,} keys of {VALUE_SIZE} bytes. Clients"
         f" read and write them, half and half, at two nodes that stay: {LOAD_PART:.0%} of the"
         f" {number(clients.most)} operations a second that the nodes can carry. One change after"
-        " the other, each when nothing moves any more.")
-    steps = []
+        " the other, each when nothing moves any more. A sender and a receiver are killed (kill -9)"
+        f" in the middle of a move, and started again {DOWN_SECONDS} s later.")
+    steps, sequential = [], None
     try:
         with Ledger(clients.addresses) as ledger:
-            for name, change in CHANGES.items():
+            for name, change, victim in CHANGES:
                 runner.settle(martlet)
-                steps.append(carry_out(name, change, programs, martlet, clients, ledger))
+                steps.append(carry_out(name, change, victim, programs, martlet, clients, ledger))
                 if steps[-1].seconds is None:
                     break
+        if steps[-1].seconds is not None:
+            runner.settle(martlet)
+            size = SEQUENTIAL_SIZE_QUICK if is_quick else SEQUENTIAL_SIZE
+            sequential = {
+                "disk": rates.disk(programs.directory, size), "loopback": rates.loopback(size)}
+            steps.append(move(*IDLE_CHANGE, Watch(programs, martlet, keys)))
     finally:
         # Also when a later change has failed.
         if steps:
-            show_partitions(steps, report)
-            show_clients(steps, report)
+            moves_report.show_partitions(steps, len(CHANGES) + 1, report)
+            moves_report.show_idle(steps[-1], sequential, report)
+            moves_report.show_clients([each for each in steps if each.traffic], report)
     data = check_data(runner, martlet, keys, steps, ledger, report)
-    report.record("moves", {"steps": [dataclasses.asdict(each) for each in steps], "data": data})
+    report.record("moves", {
+        "steps": [dataclasses.asdict(each) for each in steps], "data": data,
+        "sequential_bytes_a_second": sequential})
     programs.stop(martlet)
+
+
+def pass_all_keys(runner, martlet, keys, workload, *options):
+    return runner.load(
+        martlet, ["--keys", keys, "--value-size", VALUE_SIZE, *options], workload,
+        seconds_max=DRIVER_SECONDS_MAX + keys / KEY_RATE_MIN).figures
+
+
+def check_data(runner, martlet, keys, steps, ledger, report):
+    """Whether everything is there that was loaded or acknowledged."""
+    runner.settle(martlet)
+    # First, since reads repair what they find.
+    different = count_different(martlet, keys)
+    say(f"{keys:,} keys are read")
+    read = pass_all_keys(
+        runner, martlet, keys, "get", "--distribution", "sequential", "--operations", keys,
+        "--verify")
+    ledger.read_all(martlet.addresses)
+    during = [each.traffic.during for each in steps if each.traffic]
+    data = {
+        "keys": keys, "absent": read["absent"], "wrong": read["wrong"], "different": different,
+        "amiss_meanwhile": sum(each["absent"] + each["wrong"] for each in during),
+        "writes": sum(each.is_write for each in ledger.history),
+        "reads": sum(not each.is_write for each in ledger.history),
+        "broken": judge(ledger.history, ledger.last_reads)}
+    moves_report.show_data(data, report)
+    return data
 
 
 # The changes. Each returns when it began, and once members have agreed on it.
 
 
-def join(programs, martlet, joining=JOINERS):
+def join(watch, joining=JOINERS):
+    programs, martlet = watch.programs, watch.martlet
     count = len(ask(martlet, "/v1/transfers")["nodes"]) + joining
     first = martlet.processes[0].args
     seed = first[first.index("--peer-listen") + 1]
@@ -99,28 +153,21 @@ def join(programs, martlet, joining=JOINERS):
     return start
 
 
-def leave(_, martlet):
+def leave(watch):
     """The last of the three that were there first."""
     start = time.monotonic()
-    order(martlet, "leave", {"nodes": [node_number(martlet, 2)]})
-    drop(martlet, 2)
+    order(watch.martlet, "leave", {"nodes": [node_number(watch.martlet, BYSTANDER)]})
+    drop(watch.martlet, BYSTANDER)
     return start
 
 
-def weigh(_, martlet):
-    """One of those that have joined."""
-    start = time.monotonic()
-    order(martlet, "weigh", {"node": node_number(martlet, 2), "weight": WEIGHT})
-    return start
-
-
-def lose(programs, martlet):
+def lose(watch):
     """The last one is killed, and replaced by a new node as soon as the others agree to that."""
+    martlet = watch.martlet
     lost = node_number(martlet, -1)
-    martlet.processes[-1].kill()
-    martlet.processes[-1].wait()
+    watch.kill(-1)
     drop(martlet, -1)
-    join(programs, martlet, 1)
+    join(watch, 1)
     deadline = time.monotonic() + FORGET_SECONDS_MAX
     while True:
         start = time.monotonic()
@@ -133,12 +180,33 @@ def lose(programs, martlet):
         time.sleep(0.1)
 
 
-CHANGES = {
-    "two nodes join": join,
-    "one leaves": leave,
-    "one is given half its weight": weigh,
-    "one is killed and replaced": lose,
-}
+def double(watch):
+    martlet, partitions = watch.martlet, 2 * watch.ring["partitions"]
+    start = time.monotonic()
+    order(martlet, "partitions", {"partitions": partitions})
+    wait_until(
+        martlet.processes[0], "Martlet",
+        lambda: ask(martlet, "/v1/ring")["partitions"] == partitions)
+    return start
+
+
+def weigh(watch, weight):
+    start = time.monotonic()
+    order(watch.martlet, "weigh", {"node": node_number(watch.martlet, BYSTANDER), "weight": weight})
+    return start
+
+
+# Each with what the bystander is when it is killed, if it is. It gives up partitions with its
+# weight, and gets them back with it; so joining and leaving are measured undisturbed.
+CHANGES = [
+    ("two nodes join", join, None),
+    ("one leaves", leave, None),
+    ("one is killed and replaced", lose, None),
+    ("the partitions are doubled", double, None),
+    ("one gets half its weight, and is killed", lambda watch: weigh(watch, WEIGHT // 2), SENDER),
+    ("it gets its weight back, and is killed", lambda watch: weigh(watch, WEIGHT), RECEIVER),
+]
+IDLE_CHANGE = ("one joins, without clients", lambda watch: join(watch, 1))
 
 
 def order(martlet, what, body):
@@ -176,17 +244,7 @@ def ask(martlet, path):
 
 
 @dataclasses.dataclass
-class Step:
-    name: str
-    # None when partitions still moved at the end of all patience.
-    seconds: float | None
-    # Vnodes: partitions, each counted for every node that has it.
-    moved: int
-    moved_min: int
-    left: int
-    bytes_sent: float
-    # As /v1/ring tells them.
-    nodes: list
+class Traffic:
     before: dict
     during: dict
     # One by one, the first one before the change.
@@ -198,110 +256,217 @@ class Step:
     stolen_percent: list
 
     @property
+    def p99_ratio(self):
+        return self.during["p99"] / self.before["p99"] if self.before["p99"] else 0
+
+
+@dataclasses.dataclass
+class Step:
+    name: str
+    # None when partitions still moved at the end of all patience.
+    seconds: float | None
+    # Of these, before any partition was on its way: members wait whether more is to change.
+    waiting_seconds: float
+    # Vnodes: partitions, each counted for every node that has it.
+    moved: int
+    moved_min: int
+    left: int
+    bytes_sent: float
+    vnode_bytes: float
+    # As /v1/ring tells them.
+    nodes: list
+    # What was to be killed in the middle, and how many vnodes were left to copy when it was.
+    victim: str | None
+    left_at_kill: int | None
+    traffic: Traffic | None = None
+
+    @property
     def moved_ratio(self):
-        return self.moved / self.moved_min if self.moved_min else 1 + self.moved
+        return self.to_least(self.moved)
+
+    @property
+    def bytes_ratio(self):
+        return self.to_least(self.bytes_sent / self.vnode_bytes)
+
+    def to_least(self, vnodes):
+        return vnodes / self.moved_min if self.moved_min else 1 + vnodes
+
+    @property
+    def bytes_a_second(self):
+        return self.bytes_sent / ((self.seconds or MOVE_SECONDS_MAX) - self.waiting_seconds)
 
     @property
     def deviation(self):
         return max(abs(each["vnodes"] - each["vnodes_asked"]) for each in self.nodes)
 
-    @property
-    def p99_ratio(self):
-        return self.during["p99"] / self.before["p99"] if self.before["p99"] else 0
 
-
-def carry_out(name, change, programs, martlet, clients, ledger):
-    theft = Theft()
+def carry_out(name, change, victim, programs, martlet, clients, ledger):
+    theft, began = Theft(), time.monotonic()
     before = clients.alone()
     theft.phase_ends()
-    say(name)
-    watch = Watch(martlet)
-    drive = clients.drive()
-    drive.wait_for_second(1)
-    changed = time.monotonic()
-    seconds = watch.wait(change(programs, martlet))
-    time.sleep(REST_SECONDS)
+    watch = Watch(programs, martlet, clients.keys, victim)
+    drive, driven = clients.drive(), time.monotonic()
+    time.sleep(1)
+    step = move(name, change, watch)
     figures = drive.stop()
     theft.phase_ends()
-    own_errors = ledger.take_errors()
-    errors = dict(figures["errors"])
-    for _, text in own_errors:
-        errors[text] = errors.get(text, 0) + 1
-    failed = figures["failed"] + len(own_errors)
+    failures = ledger.failures(since=began)
+    errors = collections.Counter(figures["errors"])
+    errors.update(each.error for each in failures)
     in_flight = 0
-    if change is lose:
-        # It was killed when a second had been measured, and a connection waits for one answer.
-        soon = figures["intervals"][1:1 + IN_FLIGHT_SECONDS]
+    if watch.killed:
+        sent, dead = watch.killed
+        # The driver counts by seconds, from a moment after its start. A connection waits for one
+        # answer at a time.
+        first, last = int(sent - driven - 0.5), int(dead - driven) + IN_FLIGHT_SECONDS
+        soon = figures["intervals"][first:last]
         in_flight = min(CONNECTIONS, sum(each["failed"] for each in soon))
-        in_flight += any(changed < at < changed + IN_FLIGHT_SECONDS for at, _ in own_errors)
+        in_flight += sum(each.began < dead and sent < each.ended for each in failures)
+    during = {
+        "ops": figures["operations_per_second"], "failed": figures["failed"] + len(failures),
+        **figures["latency_ms"], "absent": figures["absent"], "wrong": figures["wrong"]}
+    step.traffic = Traffic(
+        before, during, figures["intervals"], dict(errors), in_flight, theft.parts)
+    return step
+
+
+def move(name, change, watch):
+    say(name)
+    start = change(watch)
+    seconds = watch.wait(start)
     return Step(
-        name, seconds, watch.moved, least_moves(watch.first_ring, watch.ring), watch.left,
-        watch.bytes_sent, watch.ring["nodes"], before,
-        {"ops": figures["operations_per_second"], "failed": failed, **figures["latency_ms"],
-         "absent": figures["absent"], "wrong": figures["wrong"]},
-        figures["intervals"], errors, in_flight, theft.parts)
+        name, seconds, watch.under_way_since - start if watch.under_way_since else 0, watch.moved,
+        least_moves(watch.first_ring, watch.ring), watch.left, watch.bytes_sent,
+        watch.data_bytes / watch.ring["partitions"], watch.ring["nodes"], watch.victim,
+        watch.left_at_kill)
 
 
 class Watch:
-    """Counts what moves from now on."""
+    """Counts what moves from now on, and kills the bystander when it is the `victim`."""
 
-    def __init__(self, martlet):
-        self.martlet = martlet
+    def __init__(self, programs, martlet, keys, victim=None):
+        self.programs, self.martlet, self.victim = programs, martlet, victim
         self.first_ring = self.ring = ask(martlet, "/v1/ring")
+        self.bystander = node_number(martlet, BYSTANDER)
+        self.data_bytes = keys * bytes_of_a_key(martlet.addresses[0], keys)
         self.moved = self.left = 0
-        # By admin port. Who leaves still sends, and who joins has sent nothing yet.
-        self.sent = {}
-        self.note_sent()
-        self.sent_before = sum(self.sent.values())
+        # Just before the signal, and when it had ended.
+        self.killed = None
+        self.under_way_since = self.left_at_kill = None
+        # By process. Who leaves still sends, and who joins or starts again has sent nothing yet.
+        self.sent = {each: metric(each.admin, BYTES_SENT) for each in martlet.processes}
+        self.sent_before = dict(self.sent)
 
     @property
     def bytes_sent(self):
-        return sum(self.sent.values()) - self.sent_before
+        return sum(self.sent.values()) - sum(self.sent_before.values())
 
     def wait(self, start):
         """Seconds from `start` until nothing moves any more; none when that does not end."""
-        said = start
+        said, still_since = start, None
         while time.monotonic() - start < MOVE_SECONDS_MAX:
             self.martlet.check()
+            # One that leaves ends by itself, and takes its count along.
+            self.note_sent(set(self.sent) - set(self.martlet.processes))
             # A node that has too much to do may not tell.
             with contextlib.suppress(OSError):
                 transfers = ask(self.martlet, "/v1/transfers")
                 now = time.monotonic()
-                self.note_moved()
-                self.left = transfers["left"]
-                if not transfers["moving"]:
-                    self.note_sent()
-                    return now - start
+                self.note_moved(transfers, now)
+                still_since = None if transfers["moving"] else still_since or now
+                if still_since and now - still_since >= REST_SECONDS:
+                    self.note_sent(self.martlet.processes)
+                    return still_since - start
+                if self.is_time_to_kill(transfers):
+                    self.interrupt()
                 if now - said >= 1:
                     said = now
-                    self.note_sent()
                     say(f"{now - start:5.1f} s: {self.left} vnodes are left to copy")
             time.sleep(0.1)
+        self.note_sent(self.martlet.processes)
         say(f"partitions still move after {MOVE_SECONDS_MAX} s: it is given up")
         return None
 
-    def note_moved(self):
+    def note_moved(self, transfers, now):
         """What only a plan that was replaced wanted has moved, too."""
-        ring = ask(self.martlet, "/v1/ring")
-        self.moved += len(vnodes(ring) - vnodes(self.ring))
-        self.ring = ring
+        self.left = transfers["left"]
+        if transfers["under_way"]:
+            self.under_way_since = self.under_way_since or now
+        if transfers["epoch"] != self.ring["epoch"]:
+            ring = ask(self.martlet, "/v1/ring")
+            self.moved += len(vnodes(ring["table"]) - vnodes(table_like(ring, self.ring)))
+            self.ring = ring
 
-    def note_sent(self):
-        for admin in {*self.sent, *self.martlet.admins}:
-            with contextlib.suppress(OSError):
-                self.sent[admin] = metric(admin, BYTES_SENT)
+    def note_sent(self, processes):
+        for process in processes:
+            if process.poll() is None:
+                with contextlib.suppress(OSError):
+                    self.sent[process] = metric(process.admin, BYTES_SENT)
+
+    def is_time_to_kill(self, transfers):
+        if not self.victim or self.killed or self.moved < KILL_PART * (self.moved + self.left):
+            return False
+        side = "from" if self.victim == SENDER else "to"
+        if not any(each[side] == self.bystander and each["stage"] == "filling"
+                   for each in transfers["under_way"]):
+            return False
+        # Any replica may be the one that sends: this one is to have done so.
+        process = self.martlet.processes[BYSTANDER]
+        return self.victim == RECEIVER or (
+            metric(process.admin, BYTES_SENT) > self.sent_before[process])
+
+    def interrupt(self):
+        say(f"the {self.victim} is killed")
+        self.left_at_kill = self.left
+        self.kill(BYSTANDER)
+        time.sleep(DOWN_SECONDS)
+        self.programs.restart(self.martlet, BYSTANDER)
+        address = self.martlet.addresses[BYSTANDER]
+        wait_until(
+            self.martlet.processes[BYSTANDER], "Martlet", lambda: serves(address), MOVE_SECONDS_MAX)
+
+    def kill(self, index):
+        process = self.martlet.processes[index]
+        self.note_sent([process])
+        sent = time.monotonic()
+        process.kill()
+        process.wait()
+        self.killed = (sent, time.monotonic())
 
 
-def vnodes(ring):
-    return {(partition, node) for partition, row in enumerate(ring["table"]) for node in row}
+def bytes_of_a_key(address, keys):
+    """What has to be sent of one, on average: contexts grow with the nodes that have written."""
+    sizes = []
+    with Connection(address) as connection:
+        for index in range(0, keys, max(1, keys // SIZE_SAMPLE)):
+            connection.send(encode("DGET", f"key:{index:012d}"))
+            # An error has no more lines.
+            if connection.stream.readline().startswith(b"*"):
+                sizes.append(int(connection.stream.readline()[1:]))
+                connection.stream.read(sizes[-1] + 2)
+                connection.skip()
+    if not sizes:
+        raise StartError("Martlet: no key can be read")
+    return KEY_OVERHEAD + VALUE_SIZE + sum(sizes) / len(sizes)
+
+
+def vnodes(table):
+    return {(partition, node) for partition, row in enumerate(table) for node in row}
+
+
+def table_like(later, ring):
+    """That of `ring` with as many partitions as `later` has: p becomes 2p and 2p + 1."""
+    times = later["partitions"] // ring["partitions"]
+    return [row for row in ring["table"] for _ in range(times)]
 
 
 def least_moves(before, after):
     """What no placement could move less than that gives each node of `after` its share: what they
     lack has to come, and so has what nobody may keep."""
+    table = table_like(after, before)
     lacking, to_come = 0, sum(len(row) for row in after["table"])
     for node in after["nodes"]:
-        had = sum(node["number"] in row for row in before["table"])
+        had = sum(node["number"] in row for row in table)
         lacking += max(0, math.floor(node["vnodes_asked"]) - had)
         to_come -= min(had, math.ceil(node["vnodes_asked"]))
     return max(lacking, to_come)
@@ -315,6 +480,7 @@ class Clients:
 
     def __init__(self, programs, addresses, keys, seconds):
         self.programs, self.addresses, self.seconds = programs, addresses, seconds
+        self.keys = keys
         self.options = ["--keys", keys, "--distribution", "uniform", "--verify"]
         self.most = healthy(
             programs, addresses, "a", seconds, *self.options, "--connections", CONNECTIONS_BUSY,
@@ -327,168 +493,6 @@ class Clients:
         return healthy(self.programs, self.addresses, "a", seconds or self.seconds, *self.options)
 
     def drive(self):
-        return Drive(self.programs, self.addresses, "a", 2 * MOVE_SECONDS_MAX, *self.options)
-
-
-class Ledger:
-    """A client that remembers what was acknowledged: it counts keys up at one node, and reads each
-    at another one at once."""
-
-    def __init__(self, addresses):
-        self.addresses = addresses
-        self.connections = {}
-        # The last number of each key.
-        self.acknowledged = [0] * LEDGER_KEYS
-        self.writes = 0
-        # When, and what, since they were taken last.
-        self.errors = []
-        # Reads that found less than was acknowledged.
-        self.stale = 0
-        self.ended = threading.Event()
-        self.thread = threading.Thread(target=self.run, daemon=True)
-
-    def __enter__(self):
-        self.thread.start()
-        return self
-
-    def __exit__(self, *_):
-        self.ended.set()
-        self.thread.join()
-
-    def run(self):
-        turn = 0
-        while not self.ended.wait(LEDGER_PAUSE_SECONDS):
-            turn += 1
-            index = turn % LEDGER_KEYS
-            writer, reader = self.addresses[turn % 2], self.addresses[(turn + 1) % 2]
-            try:
-                self.ask(writer, "SET", f"ledger:{index}", turn)
-                self.acknowledged[index] = turn
-                self.writes += 1
-                self.stale += not self.is_there(reader, index)
-            except (OSError, ValueError) as error:
-                self.errors.append((time.monotonic(), str(error)))
-
-    def take_errors(self):
-        taken, self.errors = self.errors, []
-        return taken
-
-    def is_there(self, address, index):
-        """Whether the key has what was acknowledged last, or a later write that has failed."""
-        return int(self.ask(address, "GET", f"ledger:{index}") or 0) >= self.acknowledged[index]
-
-    def ask(self, address, *words):
-        if address not in self.connections:
-            self.connections[address] = Connection(address)
-        connection = self.connections[address]
-        try:
-            connection.send(encode(*words))
-            return read_reply(connection.stream)
-        except (OSError, ValueError):
-            # It may be closed, or have an answer that comes late.
-            del self.connections[address]
-            raise
-
-    def count_lost(self, addresses):
-        """Keys that have less than was acknowledged, or that nobody tells."""
-        lost = 0
-        for index in range(LEDGER_KEYS):
-            try:
-                lost += not self.is_there(addresses[index % len(addresses)], index)
-            except (OSError, ValueError) as error:
-                say(f"ledger:{index}: {error}")
-                lost += 1
-        return lost
-
-
-# The report
-
-
-def show_partitions(steps, report):
-    report.title("Partitions", level=3)
-    report.paragraph(
-        "Vnodes are partitions, each counted for every node that has it. The least that had to move"
-        " follows from who had what, and from the shares that the weights ask for. The time of one"
-        " that was killed begins when the others agree to replace it.")
-    rows = []
-    for each in steps:
-        a_second = each.bytes_sent / (each.seconds or MOVE_SECONDS_MAX)
-        rows.append([
-            each.name, seconds_text(each.seconds), each.moved, each.moved_min,
-            mebibytes(each.bytes_sent), mebibytes(a_second)])
-    report.table(["", "time", "vnodes moved", "the least", "sent", "a second"], rows)
-    if steps[-1].seconds is None:
-        report.paragraph(
-            f"**After {MOVE_SECONDS_MAX} s partitions still moved, and {steps[-1].left} vnodes were"
-            " left to copy. No other change was tried.**")
-    numbers = sorted({node["number"] for each in steps for node in each.nodes})
-    report.paragraph("What each node has then, and what its weight asks for:")
-    report.table(["", *[f"node {each}" for each in numbers]], [
-        [each.name, *[share_text(each.nodes, one) for one in numbers]] for each in steps])
-    done = sum(each.seconds is not None for each in steps)
-    ratio = max(each.moved_ratio for each in steps)
-    report.goal(
-        "Vnodes moved, to the least possible, at worst", f"{ratio:.2f} ×",
-        f"≤ {MOVED_RATIO_MAX} ×", done == len(steps) and ratio <= MOVED_RATIO_MAX)
-    deviation = max(each.deviation for each in steps)
-    report.goal(
-        "What a node is from its fair share, at worst", f"{deviation:.2f} vnodes",
-        f"≤ {DEVIATION_MAX}", deviation <= DEVIATION_MAX)
-    report.goal(
-        "Changes after which all came to rest", f"{done}", f"{len(CHANGES)}", done == len(CHANGES))
-
-
-def share_text(nodes, wanted):
-    found = [each for each in nodes if each["number"] == wanted]
-    return f"{found[0]['vnodes']} of {found[0]['vnodes_asked']:.1f}" if found else ""
-
-
-def show_clients(steps, report):
-    report.title("Clients", level=3)
-    report.paragraph(
-        "Latencies in ms; steal is the part of the processors that the host gave to others.")
-    rows = []
-    for each in steps:
-        rows.append(["before", *cells(each.before), f"{each.stolen_percent[0]:.1f} %"])
-        rows.append([each.name, *cells(each.during), f"{each.stolen_percent[1]:.1f} %"])
-    report.table(["", "ops/s", "p50", "p99", "max", "errors", "steal"], rows)
-    for each in steps:
-        if each.errors:
-            text = ", ".join(f"{what} {count:,}" for what, count in each.errors.items())
-            report.paragraph(f"Errors while {each.name}: {text}.")
-        report.goal(
-            f"Clients' p99 while {each.name}, to that before",
-            f"{number(each.p99_ratio)} × ({number(each.during['p99'])} ms"
-            f"{steal_text(each.stolen_percent[1])})", f"< {P99_RATIO_MAX} ×",
-            each.seconds is not None and each.p99_ratio < P99_RATIO_MAX)
-    failed = sum(
-        each.before["failed"] + each.during["failed"] - each.in_flight for each in steps)
-    report.goal(
-        "Requests that failed, without those that the killed node had", f"{failed:,}", "0",
-        failed == 0)
-
-
-def check_data(runner, martlet, keys, steps, ledger, report):
-    """Whether everything is there that was loaded or acknowledged."""
-    runner.settle(martlet)
-    # First, since reads repair what they find.
-    different = count_different(martlet, keys)
-    read = runner.load(martlet, [
-        "--keys", keys, "--value-size", VALUE_SIZE, "--distribution", "sequential",
-        "--operations", keys, "--verify"], "get").figures
-    amiss = read["absent"] + read["wrong"]
-    lost = ledger.count_lost(martlet.addresses)
-    stale = ledger.stale + sum(each.during["absent"] + each.during["wrong"] for each in steps)
-    report.title("Data", level=3)
-    report.bullets([
-        f"Of all {keys:,} keys, read at the end: {read['absent']:,} are not there,"
-        f" {read['wrong']:,} have a wrong value",
-        f"Of {SAMPLE:,} of them, those that replicas hold unlike: {different:,}",
-        f"Of {LEDGER_KEYS:,} other keys, written {ledger.writes:,} times meanwhile, those that lack"
-        f" the last acknowledged write: {lost:,}",
-        f"Reads meanwhile that found less than was acknowledged: {stale:,}"])
-    report.goal("Keys that are not there, or not right, at the end", f"{amiss + lost:,}", "0",
-                amiss + lost == 0)
-    report.goal("Reads that missed an acknowledged write", f"{stale:,}", "0", stale == 0)
-    return {"absent": read["absent"], "wrong": read["wrong"], "different": different,
-            "acknowledged_lost": lost, "stale": stale, "acknowledged": ledger.writes}
+        # Nobody reads its progress: it would stand still when the pipe is full.
+        return Drive(
+            self.programs, self.addresses, "a", 3 * MOVE_SECONDS_MAX, "--quiet", *self.options)

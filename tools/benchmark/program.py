@@ -31,7 +31,7 @@ def parse(arguments):
         "writes a Markdown report. Installs what is missing from Debian's packages and builds\n"
         "Martlet (release). Servers run on free loopback ports, in a directory that is removed\n"
         "at the end.\n"
-        "All sections take about an hour, with --quick about 15 minutes.",
+        "All sections take an hour and a half, with --quick about 15 minutes.",
         epilog=f"Sections (default: all):\n{sections}\n\n"
         "Exit status: 0 measured (goals reached or not), 1 failed, 2 wrong usage.",
     )
@@ -50,6 +50,8 @@ def parse(arguments):
         "--write-rate", type=int, metavar="COUNT", help="hints: writes a second (5000)")
     parser.add_argument(
         "--hint-nodes", type=int, metavar="COUNT", help="hints: nodes, 3 or more (3)")
+    parser.add_argument(
+        "--keys", type=int, metavar="COUNT", help="moves: keys (5000000; with --quick 50000)")
     parser.add_argument(
         "--rude", action="append", choices=rude.ALL, metavar="NAME",
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
@@ -85,7 +87,7 @@ def parse(arguments):
         parser.error("'--rounds' must be 1 or more")
     if options.seconds is not None and options.seconds < 0.5:
         parser.error("'--seconds' must be 0.5 or more")
-    for name, least in (("away", 1), ("write_rate", 1), ("hint_nodes", 3)):
+    for name, least in (("away", 1), ("write_rate", 1), ("hint_nodes", 3), ("keys", 1)):
         value = getattr(options, name)
         if value is not None and value < least:
             parser.error(f"'--{name.replace('_', '-')}' must be {least} or more")
@@ -139,6 +141,7 @@ def measure(options):
         rude=options.rude or list(rude.ALL),
         compared=options.compare and options.compare.resolve(),
         records=options.record,
+        keys=options.keys,
     )
     with server_directory(options) as directory:
         programs = Programs(binaries, Path(directory), options.martlet_option)

@@ -32,6 +32,7 @@ class Settings:
     rude: list
     compared: Path | None
     records: bool
+    keys: int | None
     connections: int = 50
 
     @property
@@ -76,13 +77,13 @@ class Runner:
         arguments += ["--connections", connections or self.settings.connections, *options]
         return [str(each) for each in arguments]
 
-    def drive(self, system, options, cluster=False):
+    def drive(self, system, options, cluster=False, seconds_max=DRIVER_SECONDS_MAX):
         """Runs martlet-bench, and counts the servers' processor time until they are quiet again:
         work left for afterwards (compaction, rewriting a log) belongs to what caused it."""
         before = proc.cpu_seconds(system.pids)
         done = subprocess.run(
             self.arguments(system, options, cluster), capture_output=True, text=True,
-            timeout=DRIVER_SECONDS_MAX)
+            timeout=seconds_max)
         system.check()
         if done.returncode != 0 and not done.stdout:
             raise StartError(f"{system.name}: {done.stderr.strip()}")
@@ -99,11 +100,12 @@ class Runner:
                 return
             last = now
 
-    def load(self, system, options, workload="load"):
+    def load(self, system, options, workload="load", seconds_max=DRIVER_SECONDS_MAX):
         """Writes or reads every key; again when some of that failed."""
         failures = []
         for _ in range(LOAD_ATTEMPTS_MAX):
-            result = self.drive(system, [*options, "--pipeline", LOAD_PIPELINE, workload])
+            result = self.drive(
+                system, [*options, "--pipeline", LOAD_PIPELINE, workload], seconds_max=seconds_max)
             if not result.errors:
                 if failures:
                     print(f"   {system.name}: loading failed at first: {failures}", file=sys.stderr)

@@ -269,7 +269,8 @@ SECTIONS = {
     "damage": Section("flipped bits under one node, a lost table under another", recovery.damage),
     "restart": Section("kill -9 with five million keys", recovery.restart),
     "purge": Section("a million keys deleted, a million expired, a node away", recovery.purge),
-    "moves": Section("members join, leave, are lost and weighed under load", moves.measure),
+    "moves": Section(
+        "members join, leave, are lost and weighed, the ring doubles, under load", moves.measure),
     "client": Section("MartletClient beside hiredis: rate, CPU, allocations", library.cost),
     "coordination": Section(
         "client-driven against server-driven, five and nine nodes", library.coordination),
