@@ -150,7 +150,7 @@ let package = Package(
             [
                 "Essentials", "HashSlots", "MartletClient", "Platform", "RESP",
             ]),
-        program("martlet-dump", ["Essentials", "Hashing", "MartletClient", "Platform"]),
+        program("martlet-dump", ["Essentials", "Hashing", "MartletClient", "Objects", "Platform"]),
         program("martlet-sim", ["Essentials", "Membership", "Placement", "Platform", "Simulator"]),
 
         support("TestSupport", ["Logging"]),

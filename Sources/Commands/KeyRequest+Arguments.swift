@@ -61,7 +61,7 @@ extension Operation {
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
             .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
             .objectFrequency, .memoryUsage, .dump, .restore, .readEntry, .deleteUnchanged,
-            .version, .transaction:
+            .dynamoExport, .dynamoImport, .version, .transaction:
             false
         }
     }
@@ -99,7 +99,7 @@ extension Operation {
         case .exists, .type, .touch, .expire, .timeToLive, .expireTime, .persist, .delete,
             .objectEncoding, .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage,
             .dump, .restore, .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged,
-            .version, .transaction:
+            .dynamoExport, .dynamoImport, .version, .transaction:
             keyWords
         }
     }
@@ -142,6 +142,8 @@ extension Operation {
         case .dynamoGet: ("DGET", [])
         case .dynamoPut(let context, let value): ("DPUT", [.raw(context), .raw(value)])
         case .dynamoDelete(let context): ("DDEL", [.raw(context)])
+        case .dynamoExport: ("DEXPORT", [])
+        case .dynamoImport(let record): ("DIMPORT", [.raw(record)])
         case .readEntry: (CommandTable.spec(.readEntry).name, [])
         case .deleteUnchanged(let view):
             (

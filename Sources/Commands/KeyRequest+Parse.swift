@@ -91,6 +91,8 @@ extension KeyRequest {
         case .memoryUsage: try parseMemoryUsage(arguments)
         case .dump: .dump
         case .restore: .restore(try parseRestore(arguments))
+        case .dynamoExport: .dynamoExport
+        case .dynamoImport: .dynamoImport(arguments.argument(2))
         case .readEntry: .readEntry
         case .deleteUnchanged: .deleteUnchanged(try parseUnchanged(arguments))
         case .version: .version

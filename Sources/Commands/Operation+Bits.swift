@@ -29,7 +29,8 @@ extension Operation {
             .getRange, .setRange, .increment, .incrementDecimal, .exists, .type, .touch, .expire,
             .timeToLive, .expireTime, .persist, .delete, .objectEncoding, .objectRefcount,
             .objectIdleTime, .objectFrequency, .memoryUsage, .dump, .restore, .dynamoGet,
-            .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged, .version, .transaction:
+            .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .readEntry, .deleteUnchanged,
+            .version, .transaction:
             invariant(false, "not an operation on bits")
         }
         return Outcome(.null)

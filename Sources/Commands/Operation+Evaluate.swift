@@ -24,7 +24,8 @@ extension Operation {
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
             .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
             .objectFrequency, .memoryUsage, .dump, .restore, .dynamoGet, .dynamoPut,
-            .dynamoDelete, .readEntry, .deleteUnchanged, .version, .transaction:
+            .dynamoDelete, .dynamoExport, .dynamoImport, .readEntry, .deleteUnchanged, .version,
+            .transaction:
             let moment = Moment(current: current, nowMs: nowMs, valueSizeMax: valueSizeMax)
             do {
                 return try evaluateString(moment)
@@ -83,7 +84,8 @@ extension Operation {
             return try evaluateBits(moment)
         case .exists, .type, .touch, .expire, .timeToLive, .expireTime, .persist, .delete,
             .objectEncoding, .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage,
-            .dump, .restore, .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged,
+            .dump, .restore, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport,
+            .readEntry, .deleteUnchanged,
             .version, .transaction:
             return try evaluateKey(moment)
         }

@@ -30,7 +30,8 @@ extension Operation {
             return Outcome(.integer(1), .delete)
         case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .dynamoGet, .dynamoPut, .dynamoDelete, .version,
+            .bitPosition, .bitField, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport,
+            .dynamoImport, .version,
             .transaction:
             invariant(false, "the engine carries out operations on contexts itself")
         }
@@ -76,7 +77,8 @@ extension Operation {
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .expireTime, .persist,
             .delete, .objectEncoding, .objectRefcount, .objectIdleTime, .objectFrequency,
-            .memoryUsage, .dump, .restore, .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry,
+            .memoryUsage, .dump, .restore, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport,
+            .dynamoImport, .readEntry,
             .deleteUnchanged, .version, .transaction:
             return Int64(clamping: deadlineMs)
         }
@@ -96,7 +98,8 @@ extension Operation {
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
             .persist, .delete, .objectFrequency, .dump, .restore, .dynamoGet, .dynamoPut,
-            .dynamoDelete, .readEntry, .deleteUnchanged, .version, .transaction:
+            .dynamoDelete, .dynamoExport, .dynamoImport, .readEntry, .deleteUnchanged, .version,
+            .transaction:
             throw CommandFailure(
                 """
                 ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please \

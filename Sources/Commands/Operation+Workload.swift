@@ -17,12 +17,12 @@ extension Operation {
         case .getRange(let start, let end) where 0 <= start && start <= end:
             Int(min(end - start, Int64(size)))
         case .get, .getRange, .getEx(.keep), .getDel, .bitCount, .bitPosition, .readEntry,
-            .deleteUnchanged, .dynamoGet:
+            .deleteUnchanged, .dynamoGet, .dynamoExport:
             size
         case .dump: Self.storingCost * size
         case .set, .setExpiring, .setIfAbsent: Self.storingCost * payloadSize
         case .getSet: size + Self.storingCost * payloadSize
-        case .getEx, .expire, .persist, .append, .dynamoPut, .dynamoDelete:
+        case .getEx, .expire, .persist, .append, .dynamoPut, .dynamoDelete, .dynamoImport:
             Self.storingCost * (size + payloadSize)
         case .setRange(let offset, let value):
             Self.storingCost * max(size, Self.end(offset, value.count))

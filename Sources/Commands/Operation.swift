@@ -50,6 +50,9 @@ public enum Operation: Sendable, Equatable {
     case dynamoGet
     case dynamoPut(context: [UInt8], [UInt8])
     case dynamoDelete(context: [UInt8])
+    /// `DEXPORT` and `DIMPORT`: the key's record, with its dots.
+    case dynamoExport
+    case dynamoImport([UInt8])
 
     /// For plans: the value and its deadline (-1 for none) as an array, or null.
     case readEntry
@@ -66,7 +69,7 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .set(let value, _), .setExpiring(let value, _), .setIfAbsent(let value),
             .getSet(let value), .append(let value), .setRange(_, let value),
-            .dynamoPut(_, let value):
+            .dynamoPut(_, let value), .dynamoImport(let value):
             value.count
         case .restore(let request): request.payload.count
         case .transaction(let transaction): transaction.size
@@ -74,7 +77,7 @@ public enum Operation: Sendable, Equatable {
             .setBit, .bitCount, .bitPosition, .bitField, .exists, .type, .touch, .expire,
             .timeToLive, .expireTime, .persist, .delete, .objectEncoding, .objectRefcount,
             .objectIdleTime, .objectFrequency, .memoryUsage, .dump, .dynamoGet, .dynamoDelete,
-            .readEntry, .deleteUnchanged, .version:
+            .dynamoExport, .readEntry, .deleteUnchanged, .version:
             0
         }
     }
@@ -96,15 +99,15 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .get, .size, .getRange, .getBit, .bitCount, .bitPosition, .exists, .type, .touch,
             .timeToLive, .expireTime, .objectEncoding, .objectRefcount, .objectIdleTime,
-            .objectFrequency, .memoryUsage, .dump, .dynamoGet, .readEntry, .version,
-            .getEx(.keep):
+            .objectFrequency, .memoryUsage, .dump, .dynamoGet, .dynamoExport, .readEntry,
+            .version, .getEx(.keep):
             .read
         case .set(_, let options): options.isBlind ? .blindWrite : .readModifyWrite
         case .setExpiring: .blindWrite
         case .bitField(let steps): steps.allSatisfy(\.isRead) ? .read : .readModifyWrite
         case .setIfAbsent, .getSet, .getEx, .getDel, .append, .setRange, .increment,
             .incrementDecimal, .setBit, .expire, .persist, .delete, .restore, .dynamoPut,
-            .dynamoDelete, .deleteUnchanged, .transaction:
+            .dynamoDelete, .dynamoImport, .deleteUnchanged, .transaction:
             .readModifyWrite
         }
     }
@@ -113,12 +116,13 @@ public enum Operation: Sendable, Equatable {
     public var isUse: Bool {
         switch self {
         case .exists, .type, .timeToLive, .expireTime, .objectEncoding, .objectRefcount,
-            .objectIdleTime, .objectFrequency, .memoryUsage, .version:
+            .objectIdleTime, .objectFrequency, .memoryUsage, .version, .dynamoExport:
             false
         case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
             .bitPosition, .bitField, .touch, .expire, .persist, .delete, .dump, .restore,
-            .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged, .transaction:
+            .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoImport, .readEntry, .deleteUnchanged,
+            .transaction:
             true
         }
     }

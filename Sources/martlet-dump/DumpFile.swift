@@ -1,15 +1,19 @@
 internal import Essentials
 internal import Hashing
+internal import Objects
 internal import Platform
 
 // The format of a dump. On disk. Never reorder or reuse.
 //
-//     "martlet-dump", version (1) = 1; a reader refuses later ones
+//     "martlet-dump", version (1) = 1 or 2; a reader refuses later ones
 //     pages, each: size of its body, XXH3-64 of its body (8 each, big-endian), body
 //     body: whether it is the last (1), id of the cluster, pattern, cursor, then keys up to its end
-//     key: name, context, deadline (varint), count of siblings (varint), the siblings
+//     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
 //
-// Texts and values stand behind their sizes (varint).
+// Texts and values stand behind their sizes (varint). Version 1 is read, and not written any more.
+// It has no records, so its keys are imported by new writes:
+//
+//     key: name, context, deadline (varint), count of siblings (varint), the siblings
 
 struct DumpedKey {
     var name: [UInt8]
@@ -18,6 +22,18 @@ struct DumpedKey {
     var deadlineMs: UInt64
     /// One at least; the first is what `GET` shows.
     var siblings: [[UInt8]]
+    /// What all that follows from; empty in version 1.
+    var record: [UInt8] = []
+}
+
+extension DumpedKey {
+    init(name: [UInt8], record: [UInt8]) throws(DecodingError) {
+        let object = try Object(decoding: record)
+        // As it was when it was read, which was before its deadline.
+        self.init(
+            name: name, context: ContextToken.encode(object.sighting, of: name),
+            deadlineMs: object.deadlineMs ?? 0, siblings: object.siblings(nowMs: 0), record: record)
+    }
 }
 
 struct DumpPage {
@@ -39,24 +55,25 @@ extension DumpPage {
         bytes.appendSized(cursor)
         for key in keys {
             bytes.appendSized(key.name)
-            bytes.appendSized(key.context)
-            bytes.appendVarint(key.deadlineMs)
-            bytes.appendVarint(UInt64(key.siblings.count))
-            for sibling in key.siblings { bytes.appendSized(sibling) }
+            bytes.appendSized(key.record)
         }
         return bytes
     }
 
-    fileprivate init(body: [UInt8]) throws(DecodingError) {
+    fileprivate init(body: [UInt8], hasRecords: Bool) throws(DecodingError) {
         var reader = ByteReader(body)
         isLast = try reader.readByte() == 1
         cluster = try reader.readSized(max: body.count)
         pattern = try reader.readSized(max: body.count)
         cursor = try reader.readSized(max: body.count)
         while !reader.isAtEnd {
+            let name = try reader.readSized(max: body.count)
+            guard !hasRecords else {
+                keys.append(try DumpedKey(name: name, record: reader.readSized(max: body.count)))
+                continue
+            }
             var key = DumpedKey(
-                name: try reader.readSized(max: body.count),
-                context: try reader.readSized(max: body.count),
+                name: name, context: try reader.readSized(max: body.count),
                 deadlineMs: try reader.readVarint(), siblings: [])
             for _ in 0..<(try reader.readCount(max: body.count)) {
                 key.siblings.append(try reader.readSized(max: body.count))
@@ -69,12 +86,14 @@ extension DumpPage {
 /// Pages that are read or written one after the other.
 struct DumpFile {
     private static let name = Array("martlet-dump".utf8)
-    private static let head = name + [1]
+    private static let head = name + [2]
+    private static let headWithoutRecords = name + [1]
     private static let pageHeadSize = 16
     /// A damaged size is not to take all memory.
     private static let bodySizeMax = 2 << 30
 
     private let file: SequentialFile
+    private let hasRecords: Bool
     /// Up to here it was found whole, or written.
     private var size = 0
     /// Of all pages that were read.
@@ -83,7 +102,11 @@ struct DumpFile {
     init(_ path: String, for use: SequentialFile.Use) throws {
         file = try SequentialFile(path, for: use)
         let head = use == .creating ? [] : try file.read(Self.head.count)
-        guard head == Self.head || head.isEmpty && use != .reading else {
+        hasRecords = head != Self.headWithoutRecords
+        guard hasRecords || use == .reading else {
+            throw Failure.failed("\(path) was begun by an earlier release: export to another file")
+        }
+        guard head == Self.head || !hasRecords || head.isEmpty && use != .reading else {
             throw Failure.failed(
                 head.starts(with: Self.name)
                     ? "\(path) was written by a later release" : "\(path) is no dump")
@@ -99,9 +122,11 @@ struct DumpFile {
         let count = try reader.readBigEndian(UInt64.self)
         guard count <= Self.bodySizeMax else { return nil }
         let body = try file.read(Int(count))
-        guard try reader.readBigEndian(UInt64.self) == xxh3(body),
-            let page = try? DumpPage(body: body)
-        else { return nil }
+        guard try reader.readBigEndian(UInt64.self) == xxh3(body) else { return nil }
+        // It is as it was written, so it must not be dropped as damaged.
+        guard let page = try? DumpPage(body: body, hasRecords: hasRecords) else {
+            throw Failure.failed("the dump has keys that a later release has written")
+        }
         size += head.count + body.count
         digest = digest &* 31 &+ xxh3(head)
         return page

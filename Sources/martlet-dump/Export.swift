@@ -74,24 +74,22 @@ struct Export {
     private func read(_ names: [Key]) async throws -> [DumpedKey] {
         var pipeline = Pipeline()
         for name in names {
-            try pipeline.command(words: ["DGET", name], on: name, isRead: true)
-            try pipeline.command(words: ["PEXPIRETIME", name], on: name, isRead: true)
+            try pipeline.command(words: ["DEXPORT", name], on: name, isRead: true)
         }
-        let responses = try await client.insist(on: pipeline)
-        return try names.enumerated().compactMap { index, name in
-            let (context, siblings) = try responses[2 * index].headAndList()
-            guard !siblings.isEmpty, case .integer(let deadlineMs) = responses[2 * index + 1],
-                deadlineMs != -2
-            else { return nil }
-            return DumpedKey(
-                name: name.bytes, context: context, deadlineMs: UInt64(clamping: deadlineMs),
-                siblings: siblings)
+        return try zip(names, try await client.insist(on: pipeline)).compactMap { name, response in
+            guard response != .null else { return nil }
+            guard case .bytes(let record) = response,
+                let key = try? DumpedKey(name: name.bytes, record: record)
+            else {
+                throw Failure.failed("'\(name)' cannot be read: is the node of a later release?")
+            }
+            return key
         }
     }
 }
 
 extension Response {
-    /// What `SCAN` and `DGET` answer.
+    /// What `SCAN` answers.
     fileprivate func headAndList() throws -> ([UInt8], [[UInt8]]) {
         let strange = Failure.failed("the server does not answer as Martlet does")
         guard case .bytes(let head) = items?.first, let list = items?.last?.items else {

@@ -1,11 +1,14 @@
 internal import MartletClient
 internal import Platform
 
-/// Writes the keys of a dump as new writes: a context names the members of the cluster that it
-/// comes from, and would mean something else here. So a page may be written twice.
+/// Makes keys what they are in a dump: under their own dots where the cluster finds that safe, so
+/// that contexts from before cover them, and else by new writes. A page may be written twice.
 struct Import {
     let client: Martlet
     let options: Options
+
+    /// By how much a word of a command may be larger than `value-max`.
+    private static let wordSlack = 64 << 10
 
     /// Says up to which page the dump is written, and to which cluster. A pipe has none.
     private var markPath: String? { options.isStream ? nil : options.path + ".imported" }
@@ -13,12 +16,15 @@ struct Import {
     func run(_ progress: inout Progress) async throws {
         var file = try DumpFile(options.path, for: .reading)
         let cluster = try await client.clusterID()
+        let recordSizeMax = try await client.valueSizeMax() + Self.wordSlack
         var mark = options.resumes ? markPath.flatMap { try? FileSystem.readText($0) } : nil
         while true {
             let page = try file.read()
             let place = "\(cluster) \(file.digest)"
             if mark == nil {
-                try await write(page)
+                let (unfit, same) = try await offer(page.keys, recordSizeMax: recordSizeMax)
+                try await write(unfit)
+                progress.note(newContexts: unfit.count + same)
                 // Where nothing can be written beside the dump, `--resume` begins anew.
                 if let markPath { try? FileSystem.writeAtomically(place.storedBytes, to: markPath) }
             } else if mark == place {
@@ -34,19 +40,43 @@ struct Import {
         if let markPath { try? FileSystem.removeFile(markPath) }
     }
 
-    private func write(_ page: DumpPage) async throws {
+    /// Returns the keys that have yet to be written, and how many were the same under other dots.
+    private func offer(
+        _ keys: [DumpedKey], recordSizeMax: Int
+    ) async throws -> (unfit: [DumpedKey], same: Int) {
+        var (offered, unfit, same) = ([DumpedKey](), [DumpedKey](), 0)
+        var pipeline = Pipeline()
+        for key in keys {
+            guard 1...recordSizeMax ~= key.record.count else {
+                unfit.append(key)
+                continue
+            }
+            offered.append(key)
+            try pipeline.command(words: ["DIMPORT", Key(key.name), key.record], on: Key(key.name))
+        }
+        for (key, response) in zip(offered, try await client.insist(on: pipeline)) {
+            switch response.text {
+            case "KEPT": break
+            case "SAME": same += 1
+            default: unfit.append(key)
+            }
+        }
+        return (unfit, same)
+    }
+
+    private func write(_ keys: [DumpedKey]) async throws {
         do {
-            _ = try await client.insist(on: try writes(of: page))
+            _ = try await client.insist(on: try writes(of: keys))
         } catch let error as ClientError where error.code == .invalid {
-            let size = page.keys.lazy.flatMap(\.siblings).map(\.count).max() ?? 0
+            let size = keys.lazy.flatMap(\.siblings).map(\.count).max() ?? 0
             throw Failure.failed("\(error); values here have up to \(size) bytes: see 'value-max'")
         }
     }
 
     /// The first write of a key replaces what is there; others stand beside it, the winner last.
-    private func writes(of page: DumpPage) throws -> Pipeline {
+    private func writes(of keys: [DumpedKey]) throws -> Pipeline {
         var pipeline = Pipeline()
-        for key in page.keys {
+        for key in keys {
             guard let oldest = key.siblings.last else { continue }
             let (name, deadline) = (Key(key.name), String(key.deadlineMs))
             let expiry: [any StoredValue] = key.deadlineMs > 0 ? ["PXAT", deadline] : []

@@ -18,6 +18,15 @@ extension Martlet {
         }
     }
 
+    func valueSizeMax() async throws -> Int {
+        let setting = try await command("CONFIG", "GET", "proto-max-bulk-len", isRead: true)
+        let value = setting["proto-max-bulk-len"] ?? setting.items?.last
+        guard let size = value?.text.flatMap({ Int($0) }) else {
+            throw Failure.failed("the server does not tell its 'value-max'")
+        }
+        return size
+    }
+
     /// Sends commands that do no harm when they are repeated, until all of them succeed in one go.
     func insist(on pipeline: Pipeline) async throws -> [Response] {
         var pausesMs = Self.pausesMs[...]

@@ -11,8 +11,13 @@ struct Options {
         'export' writes the keys of a cluster to FILE, each with its siblings, its context and its
         deadline, while clients go on. It is no snapshot: each key is as it was when it was read.
         'import' writes them into a cluster of any size, where they replace keys of the same
-        names, and get new contexts. 'list' checks a dump and prints a line of JSON for each key,
-        with bytes percent-encoded. FILE may be - for the standard output or input.
+        names. 'list' checks a dump and prints a line of JSON for each key, with bytes
+        percent-encoded. FILE may be - for the standard output or input.
+
+        Contexts that clients have read before the export stay good. Not so where the cluster knows
+        a value as replaced or deleted, or has flushed or purged keys since it was written: such
+        keys get new contexts, and the import says how many. A DPUT with an old context leaves a
+        sibling there.
 
           --node HOST:PORT  where a node takes clients (default 127.0.0.1:7379); repeatable
           --match PATTERN   export only these keys, as for SCAN
@@ -22,7 +27,7 @@ struct Options {
           --help, --version
 
         A password is taken from MARTLET_PASSWORD. For a copy of a whole cluster 'martletctl
-        backup' is faster, and keeps contexts.
+        backup' is faster, and keeps all contexts.
 
         Exit status: 0 done, 1 failed, 2 wrong usage.
 

@@ -7,10 +7,24 @@ struct Progress {
 
     private var keys = 0
     private var bytes = 0
+    /// Keys that this run of an import has left under other dots than they had; nil in an export.
+    private var newContexts: Int?
     private var saidNs = SystemClock.monotonicNs()
 
-    var text: String { "\(keys) \(keys == 1 ? "key" : "keys"), \(bytes) bytes of values" }
-    var json: JSON { ["keys": .integer(keys), "value_bytes": .integer(bytes)] }
+    var text: String {
+        let counts = "\(keys) \(keys == 1 ? "key" : "keys"), \(bytes) bytes of values"
+        guard let newContexts, newContexts > 0 else { return counts }
+        return counts + ", \(newContexts) with new contexts (see --help)"
+    }
+
+    var json: JSON {
+        [
+            "keys": .integer(keys), "value_bytes": .integer(bytes),
+            "new_contexts": newContexts.map(JSON.integer) ?? .null,
+        ]
+    }
+
+    mutating func note(newContexts count: Int) { newContexts = (newContexts ?? 0) + count }
 
     mutating func note(_ page: DumpPage) {
         keys += page.keys.count

@@ -1,4 +1,6 @@
+import Essentials
 import Foundation
+import Hashing
 import RESP
 import Testing
 
@@ -46,6 +48,99 @@ extension ClusterScenarios.DumpScenarios {
         let reads = (0..<3000).map { ["GET", "key:\($0)"] }.filter { $0[1] != first }
         #expect(try target.connect().pipeline(reads) == source.connect().pipeline(reads))
         #expect(try dump(source, "list", file.path).output.contains(#""%00""#))
+    }
+
+    private func context(_ key: String, _ node: Server) throws -> [UInt8] {
+        try #require(try node.call("DGET", key).items?.first?.bytes)
+    }
+
+    /// The siblings that a write with this context leaves.
+    private func put(_ key: String, _ context: [UInt8], _ node: Server) throws -> [String]? {
+        _ = try node.call([Array("DPUT".utf8), Array(key.utf8), context, Array("new".utf8)])
+        return try node.call("DGET", key).items?.last?.items?.compactMap(\.text)
+    }
+
+    @Test func `contexts from before an export cover what they have seen, and no more`() throws {
+        let (source, target) = (try Cluster(nodes: 3), try Cluster(nodes: 3))
+        let keys = ["cart", "count", "later"]
+        try source[0].call("DPUT", "cart", "", "seen")
+        try source[0].call("INCRBY", "count", "5")
+        try source[0].call("SET", "later", "1", "EX", "9000")
+        let (cart, count) = (try context("cart", source[0]), try context("count", source[0]))
+        try source[1].call("DPUT", "cart", "", "unseen")
+        try source[1].call("INCRBY", "count", "3")
+        try target[0].call("SET", "cart", "former")
+        let (first, second) = (source[0].folder.path("first"), source[0].folder.path("second"))
+        #expect(try dump(source[0], "export", first).isSuccess)
+        #expect(try dump(target[0], "import", first).output.hasSuffix("bytes of values.\n"))
+        let contexts = try keys.map { try context($0, target[1]) }
+        #expect(try dump(target[2], "import", first).output.hasSuffix("bytes of values.\n"))
+        #expect(try keys.map { try context($0, target[2]) } == contexts)
+        try source[0].call("SET", "later", "2", "KEEPTTL")
+        try source[0].call("INCRBY", "count", "2")
+        let later = try context("later", source[0])
+        #expect(try dump(source[0], "export", second).isSuccess)
+        #expect(try dump(target[1], "import", second).output.hasSuffix("bytes of values.\n"))
+        for key in keys { #expect(try state(key, target[2]) == state(key, source[2])) }
+        #expect(try put("cart", cart, target[1]) == ["new", "unseen"])
+        #expect(try put("later", later, target[2]) == ["new"])
+        let reset = [Array("DDEL".utf8), Array("count".utf8), count]
+        #expect(try !target[0].call(reset).isError)
+        #expect(try target[1].call("INCR", "count") == .integer(6))
+    }
+
+    @Test(arguments: ["deleted", "purged", "flushed"])
+    func `keys that are gone come back by new writes, once`(how: String) throws {
+        let node = try Server.alone([
+            "flush": "yes", "purge-rest": "10", "anti-entropy-period": "10",
+        ])
+        try node.call("SET", "key", "value", "EX", "9000")
+        let (before, file) = (try state("key", node), node.folder.path("dump"))
+        #expect(try dump(node, "export", file).isSuccess)
+        let reply = how == "flushed" ? try node.call("FLUSHALL") : try node.call("DEL", "key")
+        #expect(!reply.isError)
+        if how == "purged" {
+            try wait(for: "a purge", within: .seconds(60)) { try context("key", node).isEmpty }
+        }
+        #expect(try dump(node, "import", file).output.contains("1 with new contexts"))
+        #expect(try state("key", node) == before)
+        let written = try context("key", node)
+        #expect(try dump(node, "import", "--json", file).output.contains(#""new_contexts":1"#))
+        #expect(try context("key", node) == written)
+    }
+
+    @Test func `records that are damaged, too large or from the future change nothing`() throws {
+        let (source, target) = (try Server.alone(), try Server.alone(["value-max": "1kb"]))
+        func offer(_ record: [UInt8]) throws -> Reply {
+            try target.call([Array("DIMPORT".utf8), Array("key".utf8), record])
+        }
+        try source.call("SET", "large", String(repeating: "x", count: 2000))
+        try source.call("SET", "key", "v")
+        let large = try #require(try source.call("DEXPORT", "large").bytes)
+        let record = try #require(try source.call("DEXPORT", "key").bytes)
+        var ahead = Array(record.dropLast(4))
+        // The second highest byte of the stamp, before the kinds, the size and the value.
+        ahead[ahead.count - 5] += 1
+        ahead.appendLittleEndian(UInt32(truncatingIfNeeded: xxh3(ahead)))
+        #expect(try offer(record.dropLast()).isError)
+        #expect(try offer(large) == .simple("UNFIT"))
+        #expect(try offer(ahead) == .simple("UNFIT"))
+        #expect(try target.call("DEXPORT", "key") == .null)
+        #expect(try offer(record) == .simple("KEPT"))
+    }
+
+    @Test func `a dump of version 1 is imported`() throws {
+        let node = try Server.alone()
+        // The last page, of cluster c; key k has no context, no deadline, and siblings a and b.
+        let body = Array("\u{1}\u{1}c\u{1}*\u{1}0\u{1}k\0\0\u{2}\u{1}a\u{1}b".utf8)
+        var bytes = Array("martlet-dump\u{1}".utf8)
+        bytes.appendBigEndian(UInt64(body.count))
+        bytes.appendBigEndian(xxh3(body))
+        let file = URL(filePath: node.folder.path("dump"))
+        try Data(bytes + body).write(to: file)
+        #expect(try dump(node, "import", file.path).output.contains("1 with new contexts"))
+        #expect(try node.call("DGET", "k").items?.last == .array([.bulk("a"), .bulk("b")]))
+        #expect(try dump(node, "export", "--resume", file.path).errors.contains("earlier release"))
     }
 }
 

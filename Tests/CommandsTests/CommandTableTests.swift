@@ -34,6 +34,8 @@ import Testing
         ("foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "),
         ("lpush a b", "ERR unknown command 'lpush', with args beginning with: 'a' 'b' "),
         ("dget", "ERR wrong number of arguments for 'dget' command"),
+        ("dexport", "ERR wrong number of arguments for 'dexport' command"),
+        ("dimport k", "ERR wrong number of arguments for 'dimport' command"),
         ("dget k R", "ERR syntax error"),
         ("dget k W 1", "ERR syntax error"),
         ("dget k R 0", "ERR R and W must be at least 1"),
@@ -107,7 +109,7 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            !["dget", "dput", "ddel", "dcall", "consistency", "ringwatch"].contains($0.name)
+            $0.group != .martlet
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }

@@ -24,6 +24,8 @@ import Testing
             let isLeftOut =
                 spec.deprecation != nil || spec.name.hasSuffix("|help")
                 || ["dcall", "ringwatch", "consistency", "wait"].contains(spec.name)
+                // Records are for martlet-dump, and mean nothing to a program.
+                || ["dexport", "dimport"].contains(spec.name)
             let name = Self.equivalents[spec.name] ?? spec.name
             #expect(isLeftOut || names.contains(name), "there is no \(spec.name)")
         }

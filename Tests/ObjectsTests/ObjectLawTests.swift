@@ -94,6 +94,34 @@ private struct Cluster {
         }
     }
 
+    @Test(arguments: 0..<100) func `an import shows the same, and contexts cover the same of it`(
+        seed: Int
+    ) throws {
+        var cluster = Cluster(seed: UInt64(seed))
+        var (before, stamp) = (Object(), UInt64(1 << 20))
+        let dot = Dot(actor: Actor(node: NodeNumber(rawValue: 9), epochMs: 7), counter: 1)
+        for _ in 0..<60 {
+            cluster.step()
+            var (source, nowMs) = (cluster.replicas[0], cluster.nowMs)
+            var imported = try #require(
+                try Object(importing: source.encoded(), actorsMax: 3, entriesMax: 9))
+            imported.restamp {
+                stamp += 3
+                return Timestamp(rawValue: stamp)
+            }
+            #expect(imported.stands(for: source, nowMs: nowMs))
+            // Other replicas come to the same by merging.
+            if let result = before.replaced(by: imported, nowMs: nowMs) {
+                #expect(merged(before, result) == result)
+            }
+            before = imported
+            let (seen, time) = (cluster.replicas[1].sighting, Timestamp(rawValue: stamp + 1))
+            source.write([1], seen: seen, dot: dot, stamp: time)
+            imported.write([1], seen: seen, dot: dot, stamp: time)
+            #expect(imported.stands(for: source, nowMs: nowMs))
+        }
+    }
+
     @Test func `every flipped bit of a record is noticed`() {
         var object = Object()
         let dot = Dot(actor: Actor(node: NodeNumber(rawValue: 1), epochMs: 9), counter: 1)

@@ -35,7 +35,8 @@ public enum CommandID: UInt8, Sendable, CaseIterable {
     // Transactions.
     case multi, exec, discard, watch, unwatch
     // Martlet's own.
-    case dynamoGet, dynamoPut, dynamoDelete, dynamoCall, consistency, ringWatch
+    case dynamoGet, dynamoPut, dynamoDelete, dynamoExport, dynamoImport, dynamoCall, consistency,
+        ringWatch
     // Between nodes only: the parts of plans that no client command stands for.
     case readEntry, deleteUnchanged, version, transact
 }

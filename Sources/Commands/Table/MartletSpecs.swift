@@ -23,6 +23,20 @@ enum MartletSpecs {
             complexity: "O(N) where N is the number of siblings",
             summary: "Delete the values that are in a causal context"),
         CommandSpec(
+            .dynamoExport, "dexport", arity: 2, group: .martlet, since: "0.1.0",
+            flags: [.readonly],
+            categories: [.read, .keyspace, .slow],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly, .access])],
+            complexity: "O(N) where N is the size of all siblings",
+            summary: "Get a key's record: its values, its deadline and its causal context"),
+        CommandSpec(
+            .dynamoImport, "dimport", arity: 3, group: .martlet, since: "0.1.0",
+            flags: [.write, .denyoom],
+            categories: [.write, .keyspace, .slow, .dangerous],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
+            complexity: "O(N) where N is the size of all siblings",
+            summary: "Replace a key by an exported record, so that its contexts stay good"),
+        CommandSpec(
             .consistency, "consistency", arity: -1, group: .martlet, since: "0.1.0",
             flags: [.noscript, .loading, .stale, .fast],
             categories: [.fast, .connection],

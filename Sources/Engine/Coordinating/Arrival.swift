@@ -33,7 +33,7 @@ extension Operation {
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
             .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
             .objectFrequency, .memoryUsage, .dump, .restore, .dynamoGet, .readEntry,
-            .deleteUnchanged, .version, .transaction:
+            .dynamoExport, .dynamoImport, .deleteUnchanged, .version, .transaction:
             kind != .blindWrite
         }
     }

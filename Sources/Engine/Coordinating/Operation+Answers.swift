@@ -5,7 +5,7 @@ extension Operation {
     /// Whether the answer tells of values alone, and not of what replicas know of them.
     var showsNoContext: Bool {
         switch self {
-        case .dynamoGet, .version: false
+        case .dynamoGet, .dynamoExport, .dynamoImport, .version: false
         case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
@@ -25,7 +25,7 @@ extension Operation {
             .exists, .type, .touch, .expire, .timeToLive, .expireTime, .persist, .delete,
             .objectEncoding, .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage,
             .dump, .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged, .version,
-            .transaction:
+            .dynamoExport, .dynamoImport, .transaction:
             false
         }
     }

@@ -265,7 +265,8 @@ extension DeliberateBug {
         case .setExpiring, .size, .getRange, .increment, .incrementDecimal, .getBit, .bitCount,
             .bitPosition, .exists, .type, .touch, .timeToLive, .expireTime, .objectEncoding,
             .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage, .dump, .restore,
-            .dynamoGet, .dynamoPut, .dynamoDelete, .readEntry, .deleteUnchanged, .version,
+            .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .readEntry,
+            .deleteUnchanged, .version,
             .transaction:
             false
         }

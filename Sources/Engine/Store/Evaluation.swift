@@ -11,6 +11,8 @@ enum ObjectMutation {
     case plain(Mutation)
     /// Covers what `seen` says; nil removes.
     case dynamo(value: [UInt8]?, seen: Sighting)
+    /// What the object is to become, by dots that were made elsewhere. Boxed, since it is rare.
+    indirect case imported(Object)
 
     /// Whether it may make the data larger; such writes are refused when the disk is nearly full.
     var addsData: Bool {
@@ -18,6 +20,7 @@ enum ObjectMutation {
         case .plain(.assign), .plain(.increment), .plain(.incrementDecimal): true
         case .plain(.setDeadline), .plain(.delete): false
         case .dynamo(let value, _): value != nil
+        case .imported: true
         }
     }
 }
@@ -44,7 +47,7 @@ final class ReadObject: Sendable {
 /// What commands come to on an object in memory.
 extension ObjectCache.Slot {
     /// By how much the members' clocks differ without anybody minding.
-    private static let clockDifferenceMsMax: UInt64 = 250
+    static let clockDifferenceMsMax: UInt64 = 250
 
     /// What the command answers and does.
     ///
@@ -59,6 +62,10 @@ extension ObjectCache.Slot {
             let token = ContextToken.encode(object.sighting, of: request.key.bytes)
             let values = object.siblings(nowMs: scope.now.wallMs).map { Reply.bulk($0) }
             return .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
+        case .dynamoExport:
+            let object = shown?.object ?? object
+            let isLive = object.isLive(nowMs: scope.now.wallMs)
+            return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(as: shown, &scope))
         case .objectIdleTime: return .reply(idleTime(scope.now))
         case .dynamoPut(let context, let value):
@@ -68,7 +75,7 @@ extension ObjectCache.Slot {
             .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
             .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
             .persist, .delete, .objectEncoding, .objectRefcount, .objectFrequency, .memoryUsage,
-            .dump, .restore, .readEntry, .deleteUnchanged, .transaction:
+            .dump, .restore, .dynamoImport, .readEntry, .deleteUnchanged, .transaction:
             if request.operation.isUse {
                 usedSeconds = UInt32(truncatingIfNeeded: scope.now.wallMs / 1000 + 1)
             }

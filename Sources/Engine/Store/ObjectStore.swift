@@ -51,7 +51,10 @@ struct ObjectStore: Sendable {
     mutating func evaluate(
         _ request: Request, slot: Int, as shown: ReadObject? = nil, _ scope: inout Scope
     ) -> Evaluation {
-        cache.look(slot) { slot in
+        if case .dynamoImport(let record) = request.operation {
+            return evaluate(importing: record, slot: slot, as: shown, &scope)
+        }
+        return cache.look(slot) { slot in
             if slot.size >= scope.work.bounds.sizeMin, request.operation.kind == .read {
                 scope.work.spend(request.operation.workload(onValueOf: Int(slot.size)))
             }
@@ -150,6 +153,11 @@ struct ObjectStore: Sendable {
                 scope.bug == .none ? seen : scope.bug.covers(seen, of: cache[slot].object)
             cache[slot].object.write(value, seen: covered, dot: dot, stamp: stamp)
             if cache[slot].object.entries.count > 1 { scope.counters.siblingsMade += 1 }
+        case .imported(let object):
+            // The event takes this node past actors of its number that have come along.
+            dot = nextDot(slot: slot, seen: object.context, &scope)
+            _ = cache[slot].object.merge(object)
+            cache[slot].object.note(dot)
         }
         if scope.bug == .tombstoneDropsContext, !cache[slot].object.hasValue {
             cache[slot].object = Object()

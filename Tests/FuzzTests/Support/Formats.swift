@@ -82,7 +82,7 @@ extension Format {
         _ = KeyRequest.key(ofForwarded: words)
         guard case .key(let request) = Invocation.interpret(arguments: words) else { return nil }
         switch request.operation {
-        case .dynamoGet, .dynamoPut, .dynamoDelete: break
+        case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport: break
         default:
             for view in Samples.views {
                 // An APPEND or a SETRANGE may ask for much.
