@@ -45,6 +45,8 @@ struct Exchanges: Sendable {
     private static let restNs: UInt64 = 300_000_000
     /// Until a pair that differed, or could not be compared, is looked at again.
     static let againNs: UInt64 = 2_000_000_000
+    /// The same for a pair that only waits for its turn, where a move waits for the pair.
+    private static let soonNs: UInt64 = 50_000_000
     /// After a node was away, its partitions are compared within this.
     private static let hurryNs: UInt64 = 5_000_000_000
     /// Pairs looked at in one tick; an eighth where the last round has found nothing to do.
@@ -102,7 +104,7 @@ struct Exchanges: Sendable {
             quietLooks = 0
             guard !offers.isTaken(pairs[next].partition, nowNs), !isLooking(pairs[next].partition)
             else {
-                pairs[next].dueNs = nowNs + Self.againNs
+                pairs[next].dueNs = nowNs + (isAwaited(next, scope) ? Self.soonNs : Self.againNs)
                 continue
             }
             if pairs[next].isRootUnequal || pasts[pairs[next].partition] != nil {
@@ -198,6 +200,11 @@ struct Exchanges: Sendable {
         flights.contains { $0.replicas.partition == partition }
     }
 
+    /// Whether the pair's partition is on its way: others wait for it.
+    private func isAwaited(_ pair: Int, _ scope: Scope) -> Bool {
+        scope.routing.transfer(of: pairs[pair].partition) != nil
+    }
+
     // MARK: Comparing
 
     private mutating func begin(
@@ -261,11 +268,9 @@ struct Exchanges: Sendable {
             let partition = flight.replicas.partition
             pairs[flight.pair].noteTry()
             if pairs[flight.pair].suspectsTree { trees.suspect(partition, scope) }
-            // Others wait for a partition that is on its way.
-            let isAwaited = scope.routing.transfer(of: partition) != nil
             let pauseNs = pairs[flight.pair].pauseNs(
                 from: Self.restNs,
-                to: isAwaited ? Self.againNs : scope.settings.antiEntropyPeriodNs)
+                to: isAwaited(flight.pair, scope) ? Self.againNs : scope.settings.antiEntropyPeriodNs)
             end(flight.id, inNs: pauseNs, &scope)
         }
     }
@@ -342,7 +347,8 @@ struct Exchanges: Sendable {
             end(id, inNs: nil, &scope)
         }
         for index in concerned {
-            pairs[index].noteFailure(isLag: refusal == .epoch, scope.now.monotonicNs)
+            let isLag = refusal == .epoch || refusal == .overloaded && isAwaited(index, scope)
+            pairs[index].noteFailure(isLag: isLag, scope.now.monotonicNs)
         }
     }
 

@@ -119,7 +119,7 @@ struct Healer: Sendable {
     func isWhole(
         _ partition: PartitionID, sinceNs: UInt64, _ trees: Trees, _ scope: Scope
     ) -> Bool {
-        guard scope.routing.holders(of: partition).contains(scope.routing.node) else { return true }
+        guard scope.routing.holds(partition) else { return true }
         guard let readNs = trees.lookedOverNs(partition), readNs.lowerBound >= sinceNs,
             !scope.routing.others(of: partition).isEmpty
         else { return false }

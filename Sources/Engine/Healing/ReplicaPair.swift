@@ -102,7 +102,7 @@ struct ReplicaPair: Sendable {
     ///
     /// - Parameter isLag: it was refused for another topology. Of two nodes one hears first of a
     ///   new one: a moment later the other one has, too. While partitions move, whole steps wait
-    ///   for it.
+    ///   for it; and for one whose turn it was not.
     mutating func noteFailure(isLag: Bool, _ nowNs: UInt64) {
         isUnanswered = true
         let lagPauseNs = Self.lagPauseNsMin << UInt64(min(lags, 10))

@@ -176,6 +176,11 @@ struct Routing: Sendable {
             + [transfer(of: partition)?.companion].compactMap(\.self)
     }
 
+    /// Whether this node is one of them.
+    func holds(_ partition: PartitionID) -> Bool {
+        table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node
+    }
+
     /// What replicas go by that compare the partition: while it is filled, who had not heard of its
     /// way is refused by all that are compared. So is who means another arc of the ring by it.
     func healingView(of partition: PartitionID) -> PlacementView {

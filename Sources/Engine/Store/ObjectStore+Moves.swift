@@ -6,15 +6,18 @@ internal import Records
 
 /// Partitions on their way to this node, or away from it: see `Transfer`.
 extension ObjectStore {
-    private static let sweptPerTick = 32_768
+    /// Slots: a tenth of a millisecond, which clients do not notice. A million take 2.5 s.
+    private static let sweptPerTick = 4096
 
     /// This node is to keep these partitions.
     mutating func gain(_ partitions: [PartitionID], _ scope: inout Scope) {
         let partitions = partitions.filter(scope.isOfThisShard)
         guard !partitions.isEmpty else { return }
         // What may be left of an earlier time was not kept up to date since.
-        let partitioning = scope.routing.partitioning
-        sweepMemory(.max) { partitions.contains(partitioning.partition(of: $0)) }
+        let arcs = partitions.map(scope.routing.partitioning.positions(of:))
+        if mayHoldOthers || arcs.contains(where: { arc in unswept.contains(where: arc.overlaps) }) {
+            removeFromMemory { position in arcs.contains { $0.contains(position) } }
+        }
         drop(partitions, &scope)
         // What it has written there in want of a primary may lie elsewhere only.
         scope.dots.endStandIns()
@@ -27,6 +30,7 @@ extension ObjectStore {
         guard !partitions.isEmpty, scope.bug != .keepsWhatIsGiven else { return }
         scope.dots.noteLeft()
         drop(partitions, &scope)
+        beginSweep(of: partitions.map(scope.routing.partitioning.positions(of:)))
     }
 
     /// The cluster was flushed: what this shard holds goes, in one batch.
@@ -60,9 +64,7 @@ extension ObjectStore {
     mutating func leaveOthers(_ scope: inout Scope) {
         guard mayHoldOthers else { return }
         mayHoldOthers = false
-        let others = trees.inUse.filter {
-            !scope.routing.holders(of: $0).contains(scope.routing.node)
-        }
+        let others = trees.inUse.filter { !scope.routing.holds($0) }
         leave(others, &scope)
     }
 
@@ -72,9 +74,6 @@ extension ObjectStore {
         let partitioning = scope.routing.partitioning
         sweepDoubtful(Self.sweptPerTick, partitioning)
         guard cache.isSweeping else { return }
-        let areHeld = partitioning.all.map {
-            scope.routing.holders(of: $0).contains(scope.routing.node)
-        }
-        sweepMemory(Self.sweptPerTick) { !areHeld[partitioning.partition(of: $0).index] }
+        sweepMemory(Self.sweptPerTick) { !scope.routing.holds(partitioning.partition(of: $0)) }
     }
 }

@@ -23,6 +23,8 @@ struct ObjectStore: Sendable {
     var parked = ParkedEvents()
     /// Whether a start has found partitions that may be others' by now.
     var mayHoldOthers = false
+    /// Where keys have become others' since the memory was last swept whole.
+    private(set) var unswept: [ClosedRange<Position>] = []
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
         cache = ObjectCache(bytesMax: settings.cacheBytesMax)
@@ -546,7 +548,7 @@ struct ObjectStore: Sendable {
             scope.routing.partitioning, batch: scope.batches.open, nowMs: scope.now.wallMs)
     }
 
-    /// The same of some partitions. Their objects leave the memory little by little.
+    /// The same of some partitions, but for their objects in memory.
     mutating func drop(_ partitions: [PartitionID], _ scope: inout Scope) {
         let (partitioning, nowMs) = (scope.routing.partitioning, scope.now.wallMs)
         for partition in partitions {
@@ -555,7 +557,17 @@ struct ObjectStore: Sendable {
             scope.effects.append(.write(RecordKey.deletion(of: partition, partitioning)))
         }
         scope.batches.noteStore()
+    }
+
+    /// Objects at these positions leave the memory little by little.
+    mutating func beginSweep(of arcs: [ClosedRange<Position>]) {
+        unswept += arcs
         cache.beginSweep()
+    }
+
+    /// The same at once, however long that takes.
+    mutating func removeFromMemory(where isGone: (Position) -> Bool) {
+        cache.removeWritten(in: 0..<cache.slotCount) { position, _ in isGone(position) }
     }
 
     mutating func split(_ split: Split, _ scope: Scope) {
@@ -566,11 +578,14 @@ struct ObjectStore: Sendable {
 
     /// Partitions were dealt out anew, in a cluster that was found empty. What has come since must
     /// not stay in memory: when its partition comes back, it would pass for stored.
-    mutating func noteOtherHolders() { cache.beginSweep() }
+    mutating func noteOtherHolders() {
+        beginSweep(of: [Position(rawValue: 0)...Position(rawValue: .max)])
+    }
 
     /// Lets objects go of keys that are others' now.
     mutating func sweepMemory(_ steps: Int, where isGone: (Position) -> Bool) {
         cache.sweep(steps, where: isGone)
+        if !cache.isSweeping { unswept = [] }
     }
 
     /// The same of those that may hide what the disk has lost.

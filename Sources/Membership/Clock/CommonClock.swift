@@ -36,8 +36,9 @@ public struct CommonClock: Sendable {
         /// This node's connection to the member is open.
         case linkOpened(NodeNumber)
         case received(ClockMessage, from: NodeNumber)
-        /// All members, this node among them or not.
-        case membersChanged([NodeNumber])
+        /// All members, this node among them or not, and whether the change was planned: then there
+        /// may be data, whose stamps and deadlines no jump must upset.
+        case membersChanged([NodeNumber], isPlanned: Bool = false)
         /// An admin has set another bound.
         case boundChanged(ms: UInt64)
     }
@@ -151,10 +152,11 @@ public struct CommonClock: Sendable {
         case .linkOpened(let peer): effects.append(.send(peer, message(now: now)))
         case .received(let message, let peer):
             receive(message, from: peer, now: now, into: &effects)
-        case .membersChanged(let members):
+        case .membersChanged(let members, let isPlanned):
             let before = self.members
             guard members != before else { return }
             setMembers(members)
+            guard !isPlanned, members.contains(where: { !before.contains($0) }) else { return }
             formingUntilNs = now.monotonicNs + Self.formingNs
             isFormed = false
             adjust(now: now, into: &effects)

@@ -49,7 +49,7 @@ final class ClockShell {
     /// To be called before anybody serves by the topology: who has just joined may move the common
     /// clock, and nobody coordinates until it is known.
     func prepare(for topology: Topology) {
-        apply(.membersChanged(topology.activeMembers.map(\.number)))
+        apply(.membersChanged(topology.activeMembers.map(\.number), isPlanned: topology.isMoving))
     }
 
     /// - Parameter link: what answers leave on; 0 or nil: this node's own to the member.

@@ -105,6 +105,10 @@ final class StartingNode: AdminBackend {
 
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }
 
+    func split(into partitions: Int) throws(AdminError) -> TransferReport { throw refusal }
+
+    func replicate(_ n: Int) throws(AdminError) -> TransferReport { throw refusal }
+
     func weigh(
         _ word: String, weight: Int
     ) throws(AdminError) -> TransferReport { throw refusal }

@@ -1,6 +1,7 @@
 internal import Engine
 internal import Essentials
 internal import Logging
+internal import Membership
 internal import Objects
 internal import Placement
 internal import Platform

@@ -1,6 +1,8 @@
 internal import Causality
 internal import Engine
+internal import Membership
 internal import Objects
+internal import Placement
 internal import Records
 
 /// What is removed does not return: a replica's context only grows, and what the context covers
@@ -30,8 +32,19 @@ final class RemovalChecker: Checker {
             for key in scene.history.keys where sharding.shard(of: key.position) == shard {
                 latest[Holding(node: node, key: key)] = Object()
             }
+        case .adopted(let loop, let topology): noteGivenUp(by: loop, topology, scene)
         case .healed: checkReplaced(scene)
         default: break
+        }
+    }
+
+    /// Who has given a partition up begins with nothing, should it come back.
+    private func noteGivenUp(by loop: Cluster.LoopID, _ topology: Topology, _ scene: Scene) {
+        let (node, sharding) = (scene.cluster[loop.node], scene.cluster.sharding(of: loop.node))
+        for key in scene.history.keys where sharding.shard(of: key.position) == loop.shard {
+            let partition = topology.partitioning.partition(of: key.position)
+            guard !topology.holders(of: partition).contains(node.number) else { continue }
+            latest[Holding(node: loop.node, key: key)] = Object()
         }
     }
 

@@ -100,6 +100,8 @@ struct Plan {
         drawBounds(&random)
         drawApart(seed)
         suit(RunKind(of: seed), &random)
+        // Mistakes that have nothing to do with moves show sooner where the members stay.
+        if case .none = mistake, RunKind(of: seed) == .data { movesPartitions = true }
         if mistake.needs.contains(.contests) { keepToContests() }
     }
 

@@ -25,7 +25,7 @@ public enum RunKind: String, CaseIterable, Sendable {
 
     /// Whether runs of this kind are part of the mix. The others are to keep every rule 3,000
     /// times first: they run where they are asked for.
-    public var isUsual: Bool { self == .data || self == .agreement }
+    public var isUsual: Bool { self == .data || self == .agreement || self == .moves }
 
     /// Whether it is about the members' log, and not about clients' data.
     var isAboutLog: Bool { self == .agreement || self == .restores }
