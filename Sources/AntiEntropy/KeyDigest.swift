@@ -136,6 +136,11 @@ public struct SegmentDigests: Sendable, Equatable {
         for segment in segments {
             while next < own.segments.count, own.segments[next].index < segment.index { next += 1 }
             let isThere = next < own.segments.count && own.segments[next].index == segment.index
+            guard !segment.keys.isEmpty else {
+                // As for all of a partition that moves: there is nothing to hold them against.
+                if isThere { difference.missed += own.segments[next].keys }
+                continue
+            }
             let tagMask: UInt16 = segment.keys.count > Self.fewMax ? 0xFFFF : 0xFF
             Self.compare(
                 self[segment.keys, tagMask],

@@ -162,6 +162,14 @@ extension DataPlane {
         serve(event, slot: slot)
     }
 
+    /// A load does that by itself.
+    mutating func settleStamps(of key: ObjectKey) {
+        guard let slot = intake.coordinator.objects.look(for: key) else {
+            return park(.expiry, for: key)
+        }
+        intake.coordinator.objects.settleStamps(slot: slot, &scope)
+    }
+
     /// An admin asks what the replicas hold. Nothing is merged or repaired for that: looking at
     /// replicas must not change what they hold.
     mutating func describe(_ key: ObjectKey, token: UInt64, timeoutMs: UInt64) {

@@ -222,6 +222,7 @@ public struct DataPlane: Sendable {
         case .healing(let errand):
             healer.carryOut(errand, &keeper, &intake.coordinator.objects, &scope)
         case .restore(let key): restore(key)
+        case .settleStamps(let key): settleStamps(of: key)
         case .begin(let request): intake.begin(request, &keeper, &scope)
         case .admit(let request): intake.admit(request, &keeper, &scope)
         case .putBack(let arrivals): intake.putBack(arrivals, &scope)

@@ -224,6 +224,8 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case splitStrandsHints
     /// The parts of a partition that is split get each other's leaves.
     case splitMixesTrees
+    /// A key that comes with a partition is taken for new here, whatever the tree says.
+    case takesMovedForNew
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.

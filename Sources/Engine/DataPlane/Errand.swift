@@ -23,6 +23,8 @@ enum Errand: Sendable {
     case healing(HealingErrand)
     /// The key's record is damaged on the disk.
     case restore(ObjectKey)
+    /// The key's record has stamps that no clock can have given.
+    case settleStamps(ObjectKey)
     /// This node's own answer to an admin's question.
     case hintsTold(question: UInt64, [KeptHint])
     /// A command that nobody else coordinates.

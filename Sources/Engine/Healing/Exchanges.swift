@@ -426,10 +426,7 @@ struct Exchanges: Sendable {
         }
         scope.pay(for: records)
         let (flight, end) = (flights[index], next ?? to)
-        let segments = run.filter {
-            start(of: $0, flight, scope).lexicographicallyPrecedes(end)
-                && from.lexicographicallyPrecedes(start(of: $0 + 1, flight, scope))
-        }
+        let segments = segments(of: run, from: from, to: end, flight, scope)
         let (digests, offered) = scope.digest(
             records, in: segments, scale: flight.exchange.scale, salt: id)
         flights[index].stage = .offering(offered, next: end, to: to)
@@ -440,6 +437,19 @@ struct Exchanges: Sendable {
             scale: UInt8(flight.exchange.scale), digests: digests.encoded)
         ask(index, .tree(id: id, question), &scope)
         return true
+    }
+
+    /// Those of the segments that have any of these record keys. They may be thousands.
+    private func segments(
+        of run: [Int], from: [UInt8], to end: [UInt8], _ flight: Flight, _ scope: Scope
+    ) -> [Int] {
+        let (partitioning, scale) = (scope.routing.partitioning, flight.exchange.scale)
+        let first = Segments.index(of: RecordKey.position(of: from), partitioning, scale: scale)
+        let isToTheEnd = !end.lexicographicallyPrecedes(start(of: .max, flight, scope))
+        guard !isToTheEnd else { return run.filter { $0 >= first } }
+        let last = Segments.index(of: RecordKey.position(of: end), partitioning, scale: scale)
+        let hasLast = start(of: last, flight, scope).lexicographicallyPrecedes(end)
+        return run.filter { $0 >= first && ($0 < last || $0 == last && hasLast) }
     }
 
     private func insists(_ flight: Flight, _ scope: Scope) -> Bool {
@@ -483,6 +493,9 @@ struct Exchanges: Sendable {
         scope.counters.keysRepaired += UInt64(entries.count)
         scope.counters.bytesRepaired += UInt64(bytes)
         scope.pacer.spend(bytes)
+        if scope.routing.canWait(partition, for: node) {
+            scope.pacer.noteMoved(records: entries.count)
+        }
         guard let pair = index(of: partition, node) else { return }
         pairs[pair].work.keys += UInt64(entries.count)
         pairs[pair].work.bytes += UInt64(bytes)

@@ -221,6 +221,7 @@ extension Scope {
         var digests = SegmentDigests()
         var held: [Record] = []
         held.reserveCapacity(records.count)
+        let limit = dots.stampLimit(now)
         var next = 0
         for record in records {
             let position = RecordKey.position(of: record.key)
@@ -233,6 +234,12 @@ extension Scope {
             guard let object = try? Object(decoding: record.value) else {
                 restore(record)
                 continue
+            }
+            // No other replica takes it before its stamps are settled, which reading it does.
+            if dots.isClockSound, object.latestStamp > limit,
+                let key = (try? RecordKey.parseHead(record.key)) ?? nil
+            {
+                errands.append(.settleStamps(key))
             }
             if bug == .movesNoTombstones, !object.hasValue, !routing.transfers.isEmpty { continue }
             let mark = object.mark(at: position).value

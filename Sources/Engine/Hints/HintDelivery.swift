@@ -106,6 +106,7 @@ struct IncomingHandoff: InFlight {
     /// The entry that is next.
     var next = 0
     var refused: [HandoffRefusal] = []
+    var run = FreshRun()
     /// The batch that holds the last of the stores.
     var batch: UInt64 = 0
 

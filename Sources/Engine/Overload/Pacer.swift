@@ -37,6 +37,9 @@ public struct Pacer: Sendable {
     /// See `noteCompared`: it makes a search some four times as slow.
     private static let comparisonCost = 5 * recordCost
 
+    /// See `noteMoved`: the same.
+    private static let movingCost = 4 * recordCost
+
     /// How often the rate is judged, when there are samples enough; at the latest after ten times
     /// that.
     private static let intervalNs: UInt64 = 100_000_000
@@ -140,7 +143,9 @@ public struct Pacer: Sendable {
         peerRequests = 0
         guard !listens(isQuiet: isQuiet, isAlone: verdicts.0 == .idle, nowNs) else { return }
         switch verdicts {
-        case (.disturbed, _), (_, .disturbed): slowDown()
+        case (.disturbed, _): slowDown()
+        // Passes that are long by background work alone keep nobody waiting.
+        case (_, .disturbed) where !isAlone: slowDown()
         case (.idle, _): speedUp(by: level, ramp)
         case (.unsure, _): break
         case (.calm, _): speedUp(by: level / 32, ramp / 8)
@@ -229,6 +234,12 @@ public struct Pacer: Sendable {
     /// replica has missed can, and at that rate it doubles clients' p99.
     mutating func noteCompared(keys: Int) {
         if !isAlone { spend(max(0, keys) * Self.comparisonCost) }
+    }
+
+    /// So many records were sent to fill a replica beside which all others are there. That can wait
+    /// as well.
+    mutating func noteMoved(records: Int) {
+        if !isAlone { spend(records * Self.movingCost) }
     }
 
     /// A pause of work that is not paid by the byte, lengthened as the level demands: at most

@@ -165,6 +165,12 @@ struct Routing: Sendable {
         return transfer.newcomer == node || transfer.newcomer == peer
     }
 
+    /// Whether `node` is getting the partition, and none of those who have it is lost.
+    func canWait(_ partition: PartitionID, for node: NodeNumber) -> Bool {
+        guard let transfer = transfer(of: partition), transfer.isCopying else { return false }
+        return transfer.newcomer == node && !primaries(of: partition).contains(where: isLost)
+    }
+
     /// The replicas, without looking for fallbacks.
     func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
         table.replicas(of: partition)

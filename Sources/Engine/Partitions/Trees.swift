@@ -102,6 +102,17 @@ struct Trees: Sendable {
     /// The same whether it is known or not: good enough to tell where there are many keys.
     func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
 
+    /// Where the position's segment begins, and its sum; nil as long as the tree is not known.
+    func leaf(at position: Position, of partition: PartitionID) -> (Position, KeySum)? {
+        guard trees[partition.index].isKnown else { return nil }
+        let scale = trees[partition.index].scale
+        let leaf = Segments.index(of: position, partitioning, scale: scale)
+        return (
+            Segments.start(of: leaf, partition, partitioning, scale: scale),
+            trees[partition.index][leaf]
+        )
+    }
+
     /// The next segments of the partition that have tombstones, from a record key on, as a range
     /// of record keys; nil where there are none.
     func tombstones(of partition: PartitionID, from: [UInt8]) -> KeyRange? {

@@ -131,6 +131,14 @@ struct ObjectStore: Sendable {
         return .ready(slot: slot, waiting)
     }
 
+    /// The slot of a key that is neither in memory nor on the disk. No client has asked for it: it
+    /// goes before those that they have.
+    mutating func openNew(_ key: ObjectKey, _ scope: inout Scope) -> Int {
+        let slot = cache.insert(key, Object(), writtenBatch: evictableBatch(&scope))
+        cache.look(slot) { $0.isUsedSince = false }
+        return slot
+    }
+
     // MARK: Writing
 
     /// Makes the dotted write on the object in `slot`, stores it and returns the record for the
@@ -275,7 +283,7 @@ struct ObjectStore: Sendable {
     /// The object in `slot` was just read. What an earlier release has let in under stamps that
     /// nobody else takes would be refused by all others for as long; settled, it can be merged, and
     /// gives way to any value that was written with a right clock.
-    private mutating func settleStamps(slot: Int, _ scope: inout Scope) {
+    mutating func settleStamps(slot: Int, _ scope: inout Scope) {
         guard scope.dots.isClockSound else { return }
         let limit = scope.dots.stampLimit(scope.now)
         guard cache.look(slot, { $0.object.latestStamp }) > limit else { return }

@@ -80,7 +80,7 @@ public struct PlantedBug: Sendable {
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
-            .splitMixesTrees:
+            .splitMixesTrees, .takesMovedForNew:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -206,6 +206,7 @@ public struct PlantedBug: Sendable {
         case .fencesByNode: ("who is behind is refused for partitions that have not changed", 300)
         case .splitStrandsHints: ("only one part of a split partition has its hints", 1000)
         case .splitMixesTrees: ("the parts of a split partition get each other's leaves", 100)
+        case .takesMovedForNew: ("a newcomer reads no key before it stores what it is sent", 1000)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

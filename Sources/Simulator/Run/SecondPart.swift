@@ -45,7 +45,7 @@ final class SecondPart {
         plan.faults = Self.kinds
         plan.faultOneIn = 10
         faults = FaultMaker(scene, plan, &random)
-        let majority = min(plan.options.n, plan.options.nodes) / 2 + 1
+        let majority = scene.cluster.placement.replicaCount / 2 + 1
         consistency = ConsistencyOverride(
             exactly: Consistency(r: majority, w: majority, timeoutMs: 300))
         self.random = SeededRandom(seed: random.next())
@@ -100,14 +100,14 @@ final class SecondPart {
     /// A member is away for a whole flush, for longer than its admin waits. Clients come to it as
     /// soon as it is back, when it may not have heard of it yet.
     private func flushWithoutOne() {
-        guard cluster.nodes.count > 2 else { return }
+        guard cluster.members.count > 2 else { return }
         for key in 0..<Self.keys {
             if let node = drawRunning() {
                 cluster.submit(drawWrite("f\(key)"), at: node, consistency)
             }
         }
         awaitAnswers()
-        let absent = Int.random(in: 1...cluster.nodes.count, using: &random)
+        let absent = cluster.members[Int.random(in: cluster.members.indices, using: &random)].index
         cluster.crash(absent, losesPower: false)
         guard let admin = drawRunning() else { return }
         flush(admin)
@@ -128,8 +128,9 @@ final class SecondPart {
     /// Until the newest flush is confirmed: one that is made and not confirmed in time may drop
     /// what was written after the one that was.
     private func flushAtLast() -> Bool {
-        repeatedly("a flush", ask: { self.flush(1) }) {
-            let stamp = self.cluster[1].process?.control.topology?.flushStamp ?? .max
+        let admin = cluster.members[0].index
+        return repeatedly("a flush", ask: { self.flush(admin) }) {
+            let stamp = self.cluster[admin].process?.control.topology?.flushStamp ?? .max
             return self.areEmpty && self.scene.confirmedFlush >= stamp
         }
     }
@@ -163,8 +164,11 @@ final class SecondPart {
     /// A member is removed, and its process ended for good. None of those that have just come: what
     /// they asked twice might let them in again.
     private func leaveOne() -> Bool {
-        let leaver = Int.random(in: 1...cluster.options.nodes, using: &random)
-        let admin = leaver == 1 ? 2 : 1
+        let members = cluster.members.map(\.index)
+        let founders = members.filter { $0 <= cluster.options.nodes }
+        guard let leaver = founders.randomElement(using: &random),
+            let admin = members.first(where: { $0 != leaver })
+        else { return true }
         let id = cluster[leaver].description.id
         let isDone = repeatedly("a removal") {
             self.cluster.governance.propose(.leave(id), at: admin)
@@ -197,7 +201,7 @@ final class SecondPart {
     }
 
     private var areEmpty: Bool {
-        areAgreed && cluster.nodes.allSatisfy { $0.disk.keys.isEmpty }
+        areAgreed && cluster.members.allSatisfy { $0.disk.keys.isEmpty }
     }
 
     /// Whether all that run follow the same topology, and serve by it.
@@ -205,6 +209,7 @@ final class SecondPart {
         let epochs = cluster.nodes.flatMap { $0.process?.shards.map(\.plane.epoch) ?? [] }
         let known = cluster.nodes.compactMap { $0.process?.control.topology?.epoch }
         return Set(epochs + known).count == 1
+            && !cluster.nodes.contains { $0.process?.control.topology?.isMoving ?? false }
     }
 
     // MARK: Clients
