@@ -32,6 +32,8 @@ package enum DeliberateRaftBug: UInt8, CaseIterable, Sendable {
     case trustsFewAnswers
     /// What a member that has left says in answer is answered, and so on.
     case answersAnswers
+    /// A leader of the past takes it for a confirmation when it is told of a later term.
+    case staleLeaderCommits
 }
 
 extension Raft {

@@ -219,6 +219,9 @@ public struct Raft: Sendable {
             .chunkTaken, .takeOver:
             break
         }
+        if bug == .staleLeaderCommits, role == .leader, message.term > term, !message.isLeaders {
+            return noteAppended(log.last.index, by: sender, nowNs)
+        }
         if message.term > term { become(.follower, term: message.term, leader: nil, nowNs) }
         guard message.term == term else {
             // A leader of the past is told by the term of the answer.

@@ -25,6 +25,8 @@ public struct MoveStudy {
     /// A tick to ask members how far they are, and one to go on.
     private static let stepMs: UInt64 = 200
     private static let zones = 3
+    /// Members that are replaced one after the other: each takes as long.
+    private static let rolledCount = 5
 
     private var topology: Topology
     private let clockNs: () -> UInt64
@@ -54,7 +56,25 @@ public struct MoveStudy {
             try carryOut("one replaced", [.join(heir), .replace(Self.node(2).id, by: heir.id)]),
             try carryOut("one leaves", [.leave(Self.node(3).id)]),
             try carryOut("double weight", [.weigh(Self.node(4).id, weight: 200)]),
+            try replaceInTurn(),
         ]
+    }
+
+    /// A rolling replacement, in which no partition ever lacks a replica: a node joins and another
+    /// one leaves, in one plan, and the next two when that is over.
+    private mutating func replaceInTurn() throws -> Figures {
+        var sum = Figures(change: "\(Self.rolledCount) in turn")
+        for old in 5..<5 + Self.rolledCount {
+            let new = Self.node(Int(topology.nextNumber.rawValue), zone: old)
+            let one = try carryOut(sum.change, [.join(new), .leave(Self.node(old).id)])
+            sum.planningMs = max(sum.planningMs, one.planningMs)
+            sum.deviation = max(sum.deviation, one.deviation)
+            (sum.moves, sum.movesMin) = (sum.moves + one.moves, sum.movesMin + one.movesMin)
+            sum.movedShare += one.movedShare
+            sum.logBytes += one.logBytes
+            sum.virtualMs += one.virtualMs
+        }
+        return sum
     }
 
     private mutating func carryOut(_ name: String, _ changes: [TopologyChange]) throws -> Figures {

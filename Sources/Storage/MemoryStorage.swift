@@ -142,6 +142,8 @@ public final class MemoryStorage: StorageEngine {
         _ family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> Bool { true }
 
+    public func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64 { 0 }
+
     public func scan(
         _ family: Family, from start: [UInt8], to end: [UInt8]?, limits: ScanLimits,
         visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool

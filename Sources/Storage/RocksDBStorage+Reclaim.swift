@@ -19,6 +19,11 @@ extension RocksDBStorage {
         return true
     }
 
+    public func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64 {
+        checkOpen()
+        return handles.approximateSize(family, from: start, to: end)
+    }
+
     /// What it may write before it gives anything back: the memtables as tables, and the output of
     /// one compaction.
     private var reclaimBytes: UInt64 {
@@ -28,6 +33,24 @@ extension RocksDBStorage {
 }
 
 extension RocksDBHandles {
+    /// 0 where an index cannot be read: whoever reads the records tells of that.
+    func approximateSize(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64 {
+        var size: UInt64 = 0
+        var error: UnsafeMutablePointer<CChar>?
+        unsafe start.withUnsafeBytes { start in
+            unsafe end.withUnsafeBytes { end in
+                var first = unsafe start.baseAddress?.assumingMemoryBound(to: CChar.self)
+                var last = unsafe end.baseAddress?.assumingMemoryBound(to: CChar.self)
+                var (firstSize, lastSize) = (start.count, end.count)
+                unsafe rocksdb_approximate_sizes_cf(
+                    database, pointer(family), 1, &first, &firstSize, &last, &lastSize, &size,
+                    &error)
+            }
+        }
+        unsafe rocksdb_free(error)
+        return size
+    }
+
     /// Waits until the memtables with keys of the range are flushed, and the range is compacted
     /// down to the last level. A failure is a background error, as that of any compaction.
     func compact(_ family: Family, from start: [UInt8], to end: [UInt8]) {

@@ -77,11 +77,12 @@ import Testing
             var value: [UInt8] = []
             if random.oneIn(5) {
                 trees[partition].cutMs = number
-                let name = PartitionID(rawValue: UInt16(partition))
+                let name = PartitionName(rawValue: UInt16(partition))
                 TreeLog.append(cutMs: number, of: name, to: &value)
             }
             let leaf = TreeLog.Leaf(
-                TreeLog.LeafName(partition: partition, leaf: segment),
+                TreeLog.LeafName(
+                    partition: PartitionName(rawValue: UInt16(partition)), leaf: segment),
                 sum: trees[partition][segment])
             TreeLog.append([leaf], to: &value)
             records[TreeLog.key(loop: partition % 2, number)] = value
@@ -99,6 +100,46 @@ import Testing
                 }
             }
         }
+    }
+
+    @Test(arguments: [0, 2])
+    func `a log from before and after splits is read as the trees of the parts`(scale: Int) {
+        var random = SeededRandom(seed: 5)
+        let rings = [256, 512, 2048].map(partitioning.split(into:))
+        var trees = Array(repeating: SumTree(isKnown: true, scale: scale), count: 256)
+        trees[7].cutMs = 77
+        var value: [UInt8] = []
+        for partition in partitioning.all {
+            TreeLog.append(trees[partition.index], of: partitioning.name(of: partition), to: &value)
+        }
+        var wanted = trees.flatMap { $0.split(into: 8) }
+        func note(_ mark: KeyMark, _ at: Position, in trees: inout [SumTree], _ ring: Partitioning) {
+            trees[ring.partition(of: at).index].replace(
+                .none, with: mark, in: Segments.index(of: at, ring, scale: scale),
+                of: Segments.count(of: ring, scale: scale))
+        }
+        for ring in rings {
+            trees = trees.flatMap { [count = trees.count] in $0.split(into: ring.count / count) }
+            for _ in 0..<500 {
+                let position = Position(rawValue: random.next())
+                let mark = KeyMark(value: random.next() | 1, isTombstone: random.oneIn(3))
+                note(mark, position, in: &trees, ring)
+                note(mark, position, in: &wanted, rings[2])
+                let partition = ring.partition(of: position)
+                let leaf = Segments.index(of: position, ring, scale: scale)
+                let name = TreeLog.LeafName(partition: ring.name(of: partition), leaf: leaf)
+                TreeLog.append([TreeLog.Leaf(name, sum: trees[partition.index][leaf])], to: &value)
+            }
+        }
+        let records = [Record(key: TreeLog.key(loop: 0, 1), value: value)]
+        let found = TreeLog.begin(records, rings[2], loops: 3, holdsData: true).trees
+        for some in [found, trees] {
+            #expect(zip(some, wanted).allSatisfy { $0.isKnown && $0.hasSums(of: $1) })
+            #expect(some.indices.filter { some[$0].cutMs == 77 } == Array(56..<64))
+        }
+        // A start that goes by an older topology counts anew.
+        let older = TreeLog.begin(records, rings[1], loops: 3, holdsData: true).trees
+        #expect(older.allSatisfy { !$0.isKnown })
     }
 
     /// Two replicas need not have leaves of the same size.
@@ -135,7 +176,7 @@ import Testing
         // Of a part of a leaf nobody can tell more than the leaf.
         #expect(trees[0].sum(of: 5..<6, scale: 4) == trees[0][0])
         var value: [UInt8] = []
-        TreeLog.append(trees[2], of: partition, to: &value)
+        TreeLog.append(trees[2], of: partitioning.name(of: partition), to: &value)
         let record = Record(key: TreeLog.key(loop: 0, 1), value: value)
         for (scaleMax, scale) in [(Int.max, 4), (3, 3), (0, 0)] {
             let (found, _) = TreeLog.begin(

@@ -15,7 +15,7 @@ import Testing
         let key = ObjectKey(Array(key.utf8))
         cluster.post(
             .descriptionWanted(key, token: token, timeoutMs: 500), to: index,
-            shard: cluster.sharding.shard(of: key.position))
+            shard: cluster.sharding(of: 1).shard(of: key.position))
         cluster.settle()
         return token
     }

@@ -20,7 +20,7 @@ import Testing
         replica.openLinks()
         let position = Position(rawValue: key.position)
         let partition = replica.topology.partitioning.partition(of: position)
-        replica.apply(.gapsFound([partition]))
+        replica.apply(.gapsFound([replica.topology.partitioning.name(of: partition)]))
         return (replica, partition)
     }
 

@@ -21,7 +21,7 @@ import Testing
         let account = HintAccounts.Account(records: 1, bytes: 10, oldestMs: 1)
         let accounts = (0..<64).map { partition in
             HintAccountRecord(
-                target: Self.target, partition: PartitionID(rawValue: partition),
+                target: Self.target, partition: PartitionName(rawValue: partition),
                 value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1)))
         }
         replica.apply(.hintsFound(accounts))

@@ -18,7 +18,7 @@ import Testing
     @Test func `the format does not change`() throws {
         #expect(hex(HintRecord.key(Self.target, Self.key)) == "020a0b0102030405060708036b6579")
         #expect(hex(HintRecord.value(sinceMs: 300, record: [7, 8])) == "01ac020708")
-        let partition = PartitionID(rawValue: 0x0102)
+        let partition = PartitionName(rawValue: 0x0102)
         #expect(hex(HintRecord.accountKey(Self.target, partition)) == "010a0b0102")
         let account = HintAccounts.Account(
             records: 2, bytes: 300, oldestMs: 5, dirtySinceMs: 6)
@@ -32,7 +32,7 @@ import Testing
         let (sinceMs, record) = try HintRecord.parseValue(
             HintRecord.value(sinceMs: 300, record: [7, 8]))
         #expect(sinceMs == 300 && record == [7, 8])
-        let partition = PartitionID(rawValue: 9)
+        let partition = PartitionName(rawValue: 9)
         let (target, found) = try HintRecord.parseAccountKey(
             HintRecord.accountKey(Self.target, partition))
         #expect(target == Self.target && found == partition)

@@ -28,6 +28,7 @@ struct ClusterModel {
     struct Node {
         var machine: MemberTopology
         var stored: Topology?
+        var promise: Preparation?
         var holdsData = false
         var isCut = false
     }
@@ -49,8 +50,6 @@ struct ClusterModel {
     private(set) var committed: [UInt64: Topology] = [:]
     /// Broken rules, in words.
     private(set) var violations: [String] = []
-    /// Members that restart forget that they hold writes, so emptiness is not checked then.
-    var checksEmptiness = true
 
     /// A cluster of nodes 1 to `count`.
     init(members count: Int = 1) throws {
@@ -88,7 +87,7 @@ struct ClusterModel {
 
     mutating func restart(_ index: Int) {
         guard let node = nodes[index] else { return }
-        nodes[index]?.machine = MemberTopology(id: description(index).id, topology: node.stored)
+        nodes[index]?.machine = MemberTopology(id: description(index).id, topology: node.stored, promise: node.promise)
         guard index == 1, let stored = node.stored else { return }
         term += 1
         authority = TopologyAuthority(
@@ -198,7 +197,7 @@ struct ClusterModel {
         }
         committed[topology.epoch] = topology
         // What is moved step by step may hold data.
-        guard checksEmptiness, let before = committed[topology.epoch - 1],
+        guard let before = committed[topology.epoch - 1],
             !before.isMoving, !topology.isMoving, before.placement != topology.placement
         else { return }
         for member in before.members {
@@ -238,6 +237,8 @@ struct ClusterModel {
         case .send(let topology, let other):
             send(.topology(topology), from: node, to: index(of: other))
         case .report(let conflict): violations.append("\(node): \(conflict)")
+        case .promise(let preparation): nodes[node]?.promise = preparation
+        case .remind(let preparation): send(.answer(preparation, isEmpty: true), from: node, to: 1)
         case .holdWrites, .resumeWrites: break
         }
     }
@@ -268,6 +269,8 @@ extension MemberTopology.Effect {
         case .acknowledge(let epoch): "acknowledge epoch \(epoch)"
         case .holdWrites: "hold writes"
         case .resumeWrites: "resume writes"
+        case .promise(let preparation): preparation == nil ? "forget the promise" : "promise"
+        case .remind: "remind the leader"
         case .inspect: "inspect"
         case .answer(_, let isEmpty, _): "answer \(isEmpty ? "empty" : "data")"
         case .fetch(let node): "fetch from \(node)"

@@ -165,6 +165,23 @@ private struct ClockWorld {
         #expect(world.judgement(1) == .sound && world.judgement(2) == .sound)
     }
 
+    /// Each would jump by the wall clocks that it has heard, and deadlines with it.
+    @Test func `members that join a cluster with data do not move its time`() {
+        var world = ClockWorld([-30_000, 0, 0], started: false)
+        world.start(0, members: [world.number(0)])
+        world.wait(ms: 1000)
+        for joined in 1...2 {
+            let members = Array(world.members.prefix(joined + 1))
+            for index in 0..<joined {
+                world.apply(.membersChanged(members, isPlanned: true), to: index)
+                #expect(world.judgement(index) == .sound)
+            }
+            world.start(joined, members: members)
+            world.wait(ms: 3000)
+        }
+        #expect(world.isAll(near: -30_000))
+    }
+
     /// What is written with a deadline just before would end at once, or much too late.
     @Test(arguments: [0, 30, 200] as [Int64])
     func `nobody coordinates who may still jump`(delayMs: Int64) {

@@ -111,7 +111,7 @@ import Testing
         #expect(member.isHoldingWrites)
         #expect(
             apply(.inspected(preparation, isEmpty: true), to: &member) == [
-                .answer(preparation, isEmpty: true, to: node(1))
+                .promise(preparation), .answer(preparation, isEmpty: true, to: node(1)),
             ])
         #expect(member.isHoldingWrites)
     }
@@ -130,7 +130,7 @@ import Testing
         var member = try holding(preparation)
         #expect(
             apply(.inspected(preparation, isEmpty: false), to: &member) == [
-                .answer(preparation, isEmpty: false, to: node(1)), .resumeWrites,
+                .answer(preparation, isEmpty: false, to: node(1)), .promise(nil), .resumeWrites,
             ])
         #expect(!member.isHoldingWrites)
     }
@@ -144,7 +144,7 @@ import Testing
             apply(.prepareRequested(preparation, by: node(1)), to: &member, at: 1) == [
                 .answer(preparation, isEmpty: true, to: node(1))
             ])
-        #expect(member.deadlineNs == at(10).monotonicNs)
+        #expect(member.deadlineNs == at(2).monotonicNs)
     }
 
     @Test func `a request overtaken by its release holds nothing`() throws {
@@ -167,18 +167,36 @@ import Testing
             apply(.prepareRequested(next, by: node(1)), to: &member, at: 1) == [.inspect(next)])
         // The look of the attempt before is of no use to anybody.
         #expect(apply(.inspected(preparation, isEmpty: true), to: &member) == [])
-        #expect(member.deadlineNs == at(11).monotonicNs)
+        #expect(member.deadlineNs == at(3).monotonicNs)
         #expect(
             apply(.inspected(next, isEmpty: true), to: &member) == [
-                .answer(next, isEmpty: true, to: node(1))
+                .promise(next), .answer(next, isEmpty: true, to: node(1)),
             ])
     }
 
-    @Test func `a hold without a decision ends, and the newest topology is asked for`() throws {
+    @Test func `a hold that nobody counts on ends by itself`() throws {
         var member = try holding(preparation)
-        #expect(apply(.ticked, to: &member, at: 9.9) == [])
-        #expect(
-            apply(.ticked, to: &member, at: 10) == [.resumeWrites, .fetch(from: node(1))])
+        #expect(apply(.ticked, to: &member, at: 1.9) == [])
+        #expect(apply(.ticked, to: &member, at: 2) == [.promise(nil), .resumeWrites])
+    }
+
+    @Test func `who has said that it is empty holds writes until it knows, past a restart`() throws {
+        var member = MemberTopology(
+            id: description(2).id, topology: try cluster(3), promise: preparation)
+        #expect(apply(.ticked, to: &member, at: 1000) == [.remind(preparation)])
+        // The change was made, and the next one is given up.
+        #expect(apply(.released(Preparation(epoch: 5, attempt: 8)), to: &member) == [])
+        #expect(member.isHoldingWrites)
+        #expect(apply(.released(preparation), to: &member) == [.promise(nil), .resumeWrites])
+        let later = MemberTopology(
+            id: description(2).id, topology: try cluster(4), promise: preparation)
+        #expect(!later.isHoldingWrites)
+    }
+
+    @Test func `a topology with a coarser ring is not adopted`() throws {
+        let split = try cluster(3).applying(.split(partitions: 128), clusterIsEmpty: false)
+        var member = MemberTopology(id: description(2).id, topology: split)
+        #expect(apply(.received(try cluster(5)), to: &member) == [.report(.otherRing(5))])
     }
 
     @Test func `an authority of the past is not prepared for`() throws {
@@ -189,7 +207,7 @@ import Testing
         _ = apply(.inspected(newer, isEmpty: true), to: &member)
         #expect(
             apply(.inspected(newer, isEmpty: true), to: &member) == [
-                .answer(newer, isEmpty: true, to: node(3))
+                .promise(newer), .answer(newer, isEmpty: true, to: node(3)),
             ])
     }
 

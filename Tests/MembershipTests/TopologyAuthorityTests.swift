@@ -356,9 +356,16 @@ import Testing
         #expect(apply(.ticked, to: &authority, at: 1.3) == asked + [.append(second)])
     }
 
-    @Test func `members hold for longer than the authority waits`() {
-        let timing = TopologyTiming()
-        #expect(timing.holdNs >= 2 * timing.prepareNs)
-        #expect(timing.resendNs < timing.prepareNs)
+    @Test func `who holds writes is released only where the change will never be made`() throws {
+        var authority = TopologyAuthority(topology: try cluster(3), node: node(1), term: 2)
+        func answer(epoch: UInt64, term: UInt64) -> [AuthorityEffect] {
+            let preparation = Preparation(epoch: epoch, attempt: term << 24 + 1)
+            return apply(.prepared(by: node(2), preparation, isEmpty: true), to: &authority)
+        }
+        let earlier = Preparation(epoch: 4, attempt: 1 << 24 + 1)
+        #expect(answer(epoch: 4, term: 1) == [.release(node(2), earlier)])
+        // It was made; and a later leader may make it.
+        #expect(answer(epoch: 3, term: 1) == [])
+        #expect(answer(epoch: 4, term: 3) == [])
     }
 }

@@ -16,7 +16,6 @@ import Testing
         let memberCount = Int.random(in: 1...5, using: &random)
         var model = try ClusterModel(members: memberCount)
         let restarts = random.oneIn(3)
-        model.checksEmptiness = !restarts
         var nodeCount = memberCount
         for step in 0..<Self.steps {
             disturb(&model, &random, step: step, nodeCount: &nodeCount, restarts: restarts)

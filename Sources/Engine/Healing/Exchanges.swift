@@ -102,12 +102,12 @@ struct Exchanges: Sendable {
             quietLooks += 1
             guard pairs[next].dueNs <= nowNs, !pairs[next].isUnderWay else { continue }
             quietLooks = 0
-            guard !offers.isTaken(pairs[next].partition, nowNs), !isLooking(pairs[next].partition)
-            else {
-                pairs[next].dueNs = nowNs + (isAwaited(next, scope) ? Self.soonNs : Self.againNs)
-                continue
-            }
-            if pairs[next].isRootUnequal || pasts[pairs[next].partition] != nil {
+            let (partition, isAwaited) = (pairs[next].partition, isAwaited(next, scope))
+            let goesBelowRoot = pairs[next].isRootUnequal || pasts[partition] != nil
+            let isTaken = offers.isTaken(partition, nowNs) || isLooking(partition)
+            if isTaken, goesBelowRoot || !isAwaited {
+                pairs[next].dueNs = nowNs + (isAwaited ? Self.soonNs : Self.againNs)
+            } else if goesBelowRoot {
                 begin(next, keeper, &objects, &scope)
             } else {
                 askRoots(from: next, keeper, objects, &scope)

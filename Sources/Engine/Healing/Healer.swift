@@ -297,6 +297,7 @@ struct Healer: Sendable {
         case .compareSoon(let node, let partition): exchanges.hurry(to: node, partition, nowNs)
         case .foundEqual(let node, let partition):
             keeper.noteEqual(node, partition, &scope)
+            offers.noteEqual(node, partition)
             scope.routing.noteEqual(node, partition)
             closeGaps(of: [partition], &scope)
         case .caughtUp(let partition, let cutMs):

@@ -86,6 +86,13 @@ struct Offers: Sendable {
         }
     }
 
+    /// `node` holds the same of the partition: it needs no turn, should one be kept for it.
+    mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID) {
+        guard let sender = senders[partition] else { return }
+        if sender.next == node { senders[partition]?.next = nil }
+        if sender.node == node, sender.isExpected { senders[partition] = nil }
+    }
+
     /// Whether another replica looks for what differs in the partition. To begin the same here
     /// would send everything twice.
     func isTaken(_ partition: PartitionID, _ nowNs: UInt64) -> Bool {

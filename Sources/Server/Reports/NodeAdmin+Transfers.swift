@@ -11,6 +11,8 @@ internal import Storage
 extension NodeAdmin {
     /// The control plane gives a change up sooner, and says why.
     private static let changeTimeoutMs: UInt64 = 20_000
+    /// Partitions whose size stands for that of all.
+    private static let sampledMax = 64
 
     func transfers() throws(AdminError) -> TransferReport { report(judgesGoal: false) }
 
@@ -31,8 +33,7 @@ extension NodeAdmin {
             rate: state.moves.rate(state.topology, nowNs: SystemClock.monotonicNs()))
         let held = heldPartitions(state.topology)
         guard held > 0, state.topology.plan != nil else { return measures }
-        let statistics = services.storage.statistics
-        let bytes = Int(clamping: statistics.tableFilesBytes + statistics.memtableBytes)
+        let bytes = heldBytes(state.topology, count: held)
         measures.vnodeBytes = bytes / held
         let figures = try? services.collect(timeoutMs: Self.loopTimeoutMs) {
             ShardReading($0).figures
@@ -42,6 +43,16 @@ extension NodeAdmin {
             Double((bytes + keys * Pacer.recordCost) / held)
             / Double(configuration.backgroundRateMax)
         return measures
+    }
+
+    /// By some of its partitions: tables may still have others, which were given up.
+    private func heldBytes(_ topology: Topology, count: Int) -> Int {
+        let (storage, partitioning) = (services.storage, topology.partitioning)
+        let sample = partitioning.all.filter { topology.placement.place(of: number, in: $0) != nil }
+            .prefix(Self.sampledMax)
+        let sampled = sample.reduce(0) { $0 + storage.tableBytes(at: partitioning.positions(of: $1)) }
+        return Int(clamping: sampled) / sample.count * count
+            + Int(clamping: storage.statistics.memtableBytes)
     }
 
     func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport {

@@ -7,7 +7,8 @@ internal import Records
 internal import Storage
 internal import Synchronization
 
-/// Getting space back while the disk is nearly full, one partition after the other.
+/// Getting space back: while the disk is nearly full, one partition after the other; and where
+/// partitions have moved away.
 extension Housekeeping {
     /// Between two looks at the disk, and after a round that gained nothing.
     private static let reclaimPauseMs: UInt64 = 1000
@@ -45,6 +46,18 @@ extension Housekeeping {
         if !isAccepted { reclaim(on: host) }
     }
 
+    /// On a worker, about once a second: gives back the space of partitions that others hold now.
+    func removeLeftovers() {
+        guard SystemClock.monotonicNs() >= leftoversRestNs.load(ordering: .relaxed) else { return }
+        let topology = services.reachability.current.topology
+        let next = leftovers.withLock {
+            $0.next(topology, of: services.nodeID, bytes: services.storage.tableBytes(at:))
+        }
+        guard let next, reclaim(next.positions) else { return }
+        let restMs = next.keptBytes * 1000 / UInt64(services.backgroundRate)
+        leftoversRestNs.store(SystemClock.monotonicNs() + restMs * 1_000_000, ordering: .relaxed)
+    }
+
     /// On a worker. Returns whether there was room for it.
     private func reclaim(_ positions: ClosedRange<Position>) -> Bool {
         do throws(StorageError) {
@@ -57,5 +70,14 @@ extension Housekeeping {
             services.log.error("space cannot be reclaimed", ["reason": .describing(error)])
             return false
         }
+    }
+}
+
+extension StorageEngine {
+    /// Of the objects at these positions: see `tableBytes(_:from:to:)`.
+    func tableBytes(at positions: ClosedRange<Position>) -> UInt64 {
+        tableBytes(
+            .objects, from: RecordKey.first(at: positions.lowerBound),
+            to: RecordKey.end(of: positions.upperBound))
     }
 }

@@ -19,6 +19,7 @@ final class Housekeeping: Sendable {
     private static let failuresPeriodMs: UInt64 = 1000
     /// A merge that has failed is tried again within seconds: after this none fails any more.
     private static let mergesWellNs: UInt64 = 60_000_000_000
+    private static let leftoversPeriodMs: UInt64 = 1000
     private static let memoryPeriodMs: UInt64 = 100
     /// A minute in which hardly anything was written is a good one to write tables in.
     private static let quietPeriodMs: UInt64 = 60_000
@@ -30,6 +31,9 @@ final class Housekeeping: Sendable {
 
     let services: any UpkeepServices
     let reclaimPlan = Mutex(ReclaimPlan())
+    let leftovers = Mutex(Leftovers())
+    /// Until when none of them is rewritten, so that clients notice little.
+    let leftoversRestNs = Atomic<UInt64>(0)
     private let facts: NodeFacts
     /// What the shards were told last. The storage's own state may have changed in between: it
     /// measures the space by itself, too.
@@ -54,6 +58,7 @@ final class Housekeeping: Sendable {
         every(Self.spacePeriodMs, host) { $0.checkSpace() }
         every(Self.failuresPeriodMs, host) { $0.checkFailures() }
         every(Self.failuresPeriodMs, host) { $0.mendBlocks() }
+        every(Self.leftoversPeriodMs, host) { $0.removeLeftovers() }
         every(Self.memoryPeriodMs, host) { $0.checkMemory() }
         every(EpochCeiling.renewMs, host) { $0.renewCeiling() }
         every(Self.quietPeriodMs, host) { $0.flushWhenQuiet() }

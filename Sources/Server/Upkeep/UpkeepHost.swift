@@ -28,6 +28,7 @@ protocol UpkeepHost: AnyObject {
 protocol UpkeepServices: AnyObject, Sendable {
     var configuration: ConfigurationStore { get }
     var log: Log { get }
+    var nodeID: UniqueID { get }
     var storage: any StorageEngine { get }
     var clock: SharedClock { get }
     var reachability: Reachability { get }

@@ -232,6 +232,7 @@ public struct PlantedBug: Sendable {
         case .trustsFewAnswers:
             ("such a node asks one of those that may know what it forgot", 5000)
         case .answersAnswers: ("what a member that has left answers is answered", 5000)
+        case .staleLeaderCommits: ("a leader of the past goes on committing", 1000)
         }
     }
 }

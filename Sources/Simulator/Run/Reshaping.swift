@@ -95,8 +95,9 @@ final class Reshaping {
         case .split where cluster.partitioning.count < Self.partitionsMax:
             propose(.split(partitions: 2 * cluster.partitioning.count), for: .split)
         case .replicate where changesN:
-            let n = max(1, cluster.options.n + Int.random(in: -1...1, using: &random))
-            propose(.replicate(n: n), for: .replicate)
+            let n = cluster.options.n + Int.random(in: -1...1, using: &random)
+            // Not down to one: the only copy may be one that a disk has damaged.
+            propose(.replicate(n: max(n, min(2, cluster.options.n))), for: .replicate)
         case .pause: if steer(.pause) { made.add(Wish.pause.rawValue) }
         // Not with nodes that join: what they have asked twice might let them in again.
         case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
