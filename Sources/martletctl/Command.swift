@@ -18,8 +18,8 @@ struct Command: Sendable {
     /// In the order of the help.
     static let all: [Command] = [
         status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
-        transfers, leave, weigh, zone, replace, forget, remove, recover, backup, autoscale, config,
-        metrics, placement, version, help,
+        transfers, leave, weigh, zone, replace, forget, remove, recover, backup, autoscale, balance,
+        config, metrics, placement, version, help,
     ]
 
     var help: String { "Usage: martletctl [OPTION]... \(synopsis)\n\n\(details)\n" }

@@ -35,6 +35,8 @@ import Testing
             ("topology_epoch", look.epoch), ("ready", 1), ("uptime_seconds", 1000 + look.work),
             ("cpu_seconds_total", look.work), ("processors", 2), ("keys", look.keys),
             ("storage_table_file_bytes", 1000), ("disk_free_bytes", 3000),
+            ("reads_total", look.work), ("writes_total", 2 * look.work),
+            ("replica_reads_total", 4 * look.work), ("replica_writes_total", 8 * look.work),
         ].map { #"{"name":"martlet_\#($0.0)","samples":[{"labels":{},"value":\#($0.1)}]}"# }
         let durations = """
             {"name":"martlet_command_duration_seconds","samples":[{"labels":{},\
@@ -96,14 +98,16 @@ import Testing
         #expect(
             report.line(stamp: "now")
                 == "now would add a node: keys past 500, in 3 readings (3 nodes; cpu 50 %, "
-                + "disk 25 %, p99 2.0 ms, keys 700)\n")
+                + "disk 25 %, p99 2.0 ms, keys 700, requests 15/s)\n")
         #expect(
             report.json(timeMs: 7, isDry: true, [.keys: 500]).text
                 == #"{"time":7,"decision":"add","#
                 + #""text":"would add a node: keys past 500, in 3 readings","dry_run":true,"#
                 + #""node":null,"weight":null,"nodes":3,"figures":{"cpu_percent":50.0,"#
-                + #""disk_percent":25.0,"p99_ms":1.99,"keys":700.0},"thresholds":"#
-                + #"{"cpu_percent":null,"disk_percent":null,"p99_ms":null,"keys":500.0}}"#)
+                + #""disk_percent":25.0,"p99_ms":1.99,"keys":700.0,"#
+                + #""requests_per_second":15.0},"thresholds":"#
+                + #"{"cpu_percent":null,"disk_percent":null,"p99_ms":null,"keys":500.0,"#
+                + #""requests_per_second":null}}"#)
         #expect(!result.requests.contains { $0.hasPrefix("POST") })
     }
 
@@ -146,6 +150,25 @@ import Testing
         #expect(result.reports.count { $0.kind == .fail } == 3)
     }
 
+    @Test func `balance shows bytes and requests, and changes nothing`() {
+        let node = FakeNode([0, 100].flatMap { Self.replies(Look(nodes: 4, work: $0)) })
+        let words = ["--admin", "127.0.0.1:\(node.address.port)", "balance", "--period", "0.001"]
+        let lines = Program.run(words, password: nil).output.split(separator: "\n")
+        #expect(
+            lines.dropFirst().first?.split(separator: " ").joined(separator: " ")
+                == "1 1,000 B 25 % 15/s 50 % 100 100")
+        #expect(lines.last == "No weight has to change.")
+        #expect(!node.requests.contains { $0.hasPrefix("POST") })
+    }
+
+    @Test func `balance suggests nothing while partitions move`() {
+        let node = FakeNode(Self.replies(Look(nodes: 4, leaving: 4)))
+        let words = ["--admin", "127.0.0.1:\(node.address.port)", "balance"]
+        #expect(
+            Program.run(words, password: nil).complaint
+                == "martletctl: the figures say nothing of weights now: partitions move\n")
+    }
+
     // MARK: The program that provides nodes
 
     @Test func `a program that fails, hangs or is not there is told`() {
@@ -171,7 +194,7 @@ import Testing
 
     @Test(
         arguments: [
-            ([], "by what? Give '--cpu', '--disk', '--p99', '--keys' or '--weigh'"),
+            ([], "by what? Give '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'"),
             (["--cpu", "70"], "thresholds and '--nodes MIN-MAX' need each other"),
             (["--weigh", "--nodes", "3-5"], "thresholds and '--nodes MIN-MAX' need each other"),
             (["--cpu", "70", "--nodes", "3-5"], "'--command PROGRAM' is needed to start nodes"),

@@ -36,6 +36,7 @@ import Testing
                   recover [--plan] NODE...    Go on after the loss of most voters.
                   backup DIRECTORY ...        Copy the data of all members, while they serve.
                   autoscale THRESHOLD ...     Have nodes come and go with the load.
+                  balance [--period SECONDS]  Bytes and requests of each member, and better weights.
                   config get|set|rewrite ...  Show or change settings of the node.
                   metrics [PATTERN]           What the node measures.
                   placement NODE...           Work out a placement without a cluster.

@@ -4,11 +4,13 @@ import Testing
 
 @Suite struct WeightBalanceTests {
     private static func reading(
-        _ loads: [Double?], weights: [Int] = [100, 100, 100, 100], n: Int = 3
+        _ loads: [Double?], weights: [Int] = [100, 100, 100, 100], n: Int = 3,
+        disks: [Double] = []
     ) -> ClusterReading {
         let members = zip(loads, weights).enumerated().map { index, pair in
             ClusterReading.Member(
-                id: "\(index)", number: index + 1, weight: pair.1, cpu: pair.0)
+                id: "\(index)", number: index + 1, weight: pair.1, cpu: pair.0,
+                diskPercent: disks.dropFirst(index).first)
         }
         return ClusterReading(seconds: 0, epoch: 1, n: n, members: members)
     }
@@ -34,6 +36,18 @@ import Testing
         #expect(change(Self.reading([40, nil, 90, 40])) == nil)
         // All hold everything, whatever their weights.
         #expect(change(Self.reading([40, 40, 90])) == nil)
+    }
+
+    @Test func `a disk that fills up before the others counts, however idle its member`() {
+        #expect(change(Self.reading([1, 1, 1, 1], disks: [30, 60, 30, 30])) == [2, 80])
+        #expect(change(Self.reading([40, 10, 40, 40], disks: [30, 60, 30, 30])) == [2, 80])
+        #expect(change(Self.reading([1, 1, 1, 1], disks: [3, 30, 3, 3])) == nil)
+        #expect(change(Self.reading([1, 1, 1, 1], disks: [60, 65, 60, 60])) == nil)
+    }
+
+    @Test func `who has given up weight for its disk does not get it back for being idle`() {
+        #expect(change(Self.reading([40, 10, 40, 40], disks: [30, 40, 30, 30])) == nil)
+        #expect(change(Self.reading([40, 10, 40, 40], disks: [30, 30, 30, 30])) == [2, 120])
     }
 
     @Test func `no weight gets far from the middle one`() {

@@ -15,7 +15,8 @@ extension Command {
               --disk PERCENT         of the room for data that is taken, where it is scarcest
               --p99 MS               within which 99 of 100 commands are answered
               --keys COUNT           that a member holds, replicas included, on average
-              --weigh                weights follow how busy each member's processors are
+              --requests COUNT       a second that a member serves, as a replica too, on average
+              --weigh                weights follow how busy processors are, and how full disks
               --period SECONDS       between two readings: 30
               --rest SECONDS         without a change after the last one, or a node's start: 300
               --patience SECONDS     for PROGRAM, and for a new node to join: 600
@@ -75,7 +76,8 @@ struct AutoscaleWords {
         }
         let scales = !plan.rules.thresholds.isEmpty
         guard scales || plan.rules.weighs else {
-            throw .usage("by what? Give '--cpu', '--disk', '--p99', '--keys' or '--weigh'")
+            throw .usage(
+                "by what? Give '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'")
         }
         guard scales == (nodes != nil) else {
             throw .usage("thresholds and '--nodes MIN-MAX' need each other")
@@ -93,7 +95,7 @@ struct AutoscaleWords {
         return value
     }
 
-    private static func number(
+    static func number(
         of word: String, _ words: inout ArraySlice<String>
     ) throws(Failure) -> Double {
         let text = try value(of: word, &words)

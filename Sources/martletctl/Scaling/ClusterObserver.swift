@@ -48,7 +48,9 @@ struct ClusterObserver {
                     zone: member["zone"]?.string ?? "", weight: member["weight"]?.integer ?? 0,
                     isLeaving: member["leaving"]?.bool ?? false,
                     isReady: sample?.isReady ?? false,
-                    uptimeSeconds: sample?.uptimeSeconds, cpu: load?.cpuPercent))
+                    uptimeSeconds: sample?.uptimeSeconds, cpu: load?.cpuPercent,
+                    requestsPerSecond: load?.requestsPerSecond, processors: sample?.processors,
+                    dataBytes: sample?.dataBytes, diskPercent: sample?.diskPercent))
         }
         let told = reading.members.compactMap { samples[$0.id] }
         if told.count == members.count {
@@ -118,6 +120,8 @@ struct ClusterObserver {
             .keys: samples.reduce(0) { $0 + $1.keys } / Double(max(1, samples.count)),
         ]
         guard loads.count == samples.count else { return figures }
+        figures[.requests] =
+            loads.reduce(0) { $0 + $1.requestsPerSecond } / Double(max(1, loads.count))
         let cpus = loads.compactMap(\.cpu)
         if cpus.count == loads.count {
             let whole = cpus.reduce(0) { $0 + $1.whole }

@@ -15,6 +15,12 @@ struct ClusterReading: Sendable {
         var uptimeSeconds: Double?
         /// Percent of its processors that it has used since the look before; nil when unknown.
         var cpu: Double?
+        /// Since the look before, too.
+        var requestsPerSecond: Double?
+        var processors: Double?
+        /// What it stores, and the percent of its room that this takes.
+        var dataBytes: Double?
+        var diskPercent: Double?
     }
 
     /// Why the members are not to change now.

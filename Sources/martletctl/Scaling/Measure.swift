@@ -10,6 +10,8 @@ enum Measure: String, CaseIterable, Sendable {
     case p99
     /// Keys that a member holds, other members' replicas included, on average.
     case keys
+    /// Reads and writes a second that a member coordinates or is asked as a replica, on average.
+    case requests
 
     /// The part of its threshold that a smaller cluster has to stay within.
     ///
@@ -17,7 +19,7 @@ enum Measure: String, CaseIterable, Sendable {
     /// commands wait grows faster than the load: hence more room there.
     var calmShare: Double {
         switch self {
-        case .cpu, .disk, .keys: 0.75
+        case .cpu, .disk, .keys, .requests: 0.75
         case .p99: 0.5
         }
     }
@@ -28,6 +30,7 @@ enum Measure: String, CaseIterable, Sendable {
         case .cpu, .disk: rawValue + "_percent"
         case .p99: "p99_ms"
         case .keys: rawValue
+        case .requests: "requests_per_second"
         }
     }
 
@@ -36,6 +39,7 @@ enum Measure: String, CaseIterable, Sendable {
         case .cpu, .disk: Figures.decimal(value, digits: value < 10 ? 1 : 0) + " %"
         case .p99: Figures.decimal(value, digits: value < 10 ? 1 : 0) + " ms"
         case .keys: Figures.decimal(value, digits: 0)
+        case .requests: Figures.decimal(value, digits: 0) + "/s"
         }
     }
 }

@@ -11,6 +11,9 @@ struct MemberSample: Sendable {
     let processors: Double?
     /// Replicas of other members' keys included.
     let keys: Double
+    /// Those that it has coordinated, and those that it was asked as a replica: what follows the
+    /// partitions, wherever clients connect.
+    let requests: Double
     let dataBytes: Double
     let freeBytes: Double
     let latencies: LatencyBuckets
@@ -37,6 +40,9 @@ struct MemberSample: Sendable {
         cpuSeconds = cpu
         processors = value("processors")
         self.keys = keys
+        requests = ["reads", "writes", "replica_reads", "replica_writes"].reduce(0) {
+            $0 + (value($1 + "_total") ?? 0)
+        }
         (dataBytes, freeBytes) = (data, free)
         self.latencies = LatencyBuckets(latencies)
     }
@@ -49,6 +55,7 @@ struct MemberSample: Sendable {
 struct MemberLoad {
     /// Processor time that was used, and that there was; nil when that is unknown.
     let cpu: (used: Double, whole: Double)?
+    let requestsPerSecond: Double
     let latencies: LatencyBuckets
 
     /// Nil where the member has started anew in between, or no time has passed.
@@ -58,6 +65,7 @@ struct MemberLoad {
             let latencies = later.latencies.since(earlier.latencies)
         else { return nil }
         cpu = later.processors.map { (later.cpuSeconds - earlier.cpuSeconds, seconds * $0) }
+        requestsPerSecond = max(0, later.requests - earlier.requests) / seconds
         self.latencies = latencies
     }
 

@@ -36,7 +36,8 @@ struct ScalingReport {
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"time", "decision", "text", "dry_run", "node", "weight", "nodes",
-    ///      "figures": {"cpu_percent", "disk_percent", "p99_ms", "keys"}, "thresholds": …}
+    ///      "figures": {"cpu_percent", "disk_percent", "p99_ms", "keys", "requests_per_second"},
+    ///      "thresholds": …}
     ///
     /// `time` is in milliseconds since 1970. What is unknown is null; a measure without a threshold
     /// is null there.

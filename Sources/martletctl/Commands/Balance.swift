@@ -1,0 +1,83 @@
+internal import Essentials
+internal import Platform
+
+extension Command {
+    static let balance = Command(
+        name: "balance", synopsis: "balance [--period SECONDS]",
+        summary: "Bytes and requests of each member, and better weights.",
+        details: """
+            Watches all members for some SECONDS, 10 unless told, and prints what each stores and
+            how many requests it serves, as a replica too. Suggests weights with which all would
+            have as many bytes for their room and as many requests for their processors; whichever
+            a member has more of counts. It changes nothing: 'martletctl weigh' does.
+
+            Ask under the usual load. No weight helps against one key that is asked for all the
+            time: that only goes to another member.
+            """,
+        run: { invocation throws(Failure) in
+            var words = try invocation.words(0...2)[...]
+            var seconds = 10.0
+            if let word = words.popFirst() {
+                guard word == "--period" else { throw .usage("unknown argument '\(word)'") }
+                seconds = try AutoscaleWords.number(of: word, &words)
+            }
+            let reading = try BalanceText.watch(invocation.client, forSeconds: seconds)
+            return invocation.wantsJSON ? BalanceText.json(reading) : BalanceText.describe(reading)
+        })
+}
+
+private enum BalanceText {
+    static func watch(
+        _ client: AdminClient, forSeconds seconds: Double
+    ) throws(Failure) -> ClusterReading {
+        var observer = ClusterObserver(client)
+        func look(at seconds: Double) throws(Failure) -> ClusterReading {
+            let reading = try observer.look(atSeconds: seconds)
+            guard let obstacle = reading.obstacle else { return reading }
+            throw .failed("the figures say nothing of weights now: \(obstacle.text)")
+        }
+        // Requests are the difference of two looks.
+        _ = try look(at: 0)
+        SystemClock.sleep(ms: UInt32(min(seconds * 1000, Double(UInt32.max))))
+        return try look(at: seconds)
+    }
+
+    /// Scripted against: names may be added, never changed. What is unknown is null.
+    ///
+    ///     {"nodes": [{"number", "bytes", "disk_percent", "requests_per_second", "cpu_percent",
+    ///                 "weight", "weight_suggested"}]}
+    static func json(_ reading: ClusterReading) -> String {
+        let nodes = zip(reading.members, WeightAdvice(reading).weights).map { member, weight in
+            [
+                "number": .integer(member.number),
+                "bytes": member.dataBytes.flatMap(Int.init(exactly:)).map(JSON.integer) ?? .null,
+                "disk_percent": member.diskPercent.map(JSON.number) ?? .null,
+                "requests_per_second": member.requestsPerSecond.map(JSON.number) ?? .null,
+                "cpu_percent": member.cpu.map(JSON.number) ?? .null,
+                "weight": .integer(member.weight), "weight_suggested": .integer(weight),
+            ] as JSON
+        }
+        return (["nodes": .array(nodes)] as JSON).text + "\n"
+    }
+
+    static func describe(_ reading: ClusterReading) -> String {
+        var table = Table([
+            ("node", .right), ("stores", .right), ("disk", .right), ("requests", .right),
+            ("cpu", .right), ("weight", .right), ("suggested", .right),
+        ])
+        var orders = ""
+        for (member, weight) in zip(reading.members, WeightAdvice(reading).weights) {
+            table.append([
+                "\(member.number)", member.dataBytes.map { Figures.bytes($0) } ?? "",
+                member.diskPercent.map(Measure.disk.text) ?? "",
+                member.requestsPerSecond.map(Measure.requests.text) ?? "",
+                member.cpu.map(Measure.cpu.text) ?? "", "\(member.weight)", "\(weight)",
+            ])
+            if weight != member.weight { orders += "martletctl weigh \(member.number) \(weight)\n" }
+        }
+        guard reading.members.count > reading.n else {
+            return table.text + "\nAll members hold everything, whatever their weights.\n"
+        }
+        return table.text + "\n" + (orders.isEmpty ? "No weight has to change.\n" : orders)
+    }
+}
