@@ -1,4 +1,6 @@
+import Essentials
 import Foundation
+import Histories
 import RESP
 import Testing
 
@@ -36,13 +38,95 @@ extension ClusterScenarios.BackupScenarios {
         #expect(Set(values.map(\.text)) == ["a", "b"])
     }
 
-    @Test func `a cluster that has lost everything comes back from a backup under load`() throws {
+    /// All that clients can know of the keys of `write`: values, contexts and deadlines.
+    private func state(at node: Server) throws -> [Reply] {
+        let keys = ["counter", "siblings", "timed"] + (0..<500).map { "key:\($0)" }
+        return try node.connect().pipeline(keys.flatMap { [["DGET", $0], ["PEXPIRETIME", $0]] })
+    }
+
+    /// Has each node write a key after the backup, and returns the context of all of that.
+    private func writeWhatIsLost(in cluster: Cluster) throws -> [UInt8] {
+        for node in cluster.nodes { try node.call("DPUT", "siblings", "", "lost") }
+        return try #require(try cluster[0].call("DGET", "siblings", "R", "ALL").siblings?.context)
+    }
+
+    /// A client comes back with the context of writes that no backup has. It would remove a new
+    /// write that had got the dot of one of them.
+    private func expectNewDots(in cluster: Cluster, beside lost: [UInt8]) throws {
+        for node in cluster.nodes { try node.call("DPUT", "siblings", "", node.name) }
+        #expect(try !cluster[0].call([Array("DDEL".utf8), Array("siblings".utf8), lost]).isError)
+        let left = try cluster[0].call("DGET", "siblings", "R", "ALL").siblings?.values
+        #expect(left?.sorted() == cluster.nodes.map(\.name))
+    }
+
+    private func size(of folder: String) throws -> Int {
+        try FileManager.default.subpathsOfDirectory(atPath: folder).reduce(0) { sum, path in
+            sum
+                + (try FileManager.default.attributesOfItem(atPath: folder + "/" + path)[.size]
+                    as? Int ?? 0)
+        }
+    }
+
+    /// What a backup has to have of a load: all that was acknowledged before it began. What came
+    /// later may be in it.
+    private func promised(of record: Load.Record, by beginNs: Int64) -> Load.Record {
+        let events = record.history.writes.events.map { event in
+            let end = event.end.flatMap { $0 < beginNs ? $0 : nil }
+            return Event(event.key, event.action, begin: event.begin, end: end)
+        }
+        return Load.Record(history: History(events))
+    }
+
+    @Test func `five nodes begin with what three have backed up under load, in two steps`() throws {
+        let cluster = try Cluster(nodes: 3)
+        let folder = try TemporaryFolder()
+        let all = folder.path("all")
+        try write(to: cluster[0])
+        let old = try Ballast("old", bytes: 8 << 20, at: cluster[0])
+        let load = Load(on: cluster.nodes, Load.Plan(clients: 4, seed: 27))
+        try load.waitFor(more: 300)
+        try cluster[1].order("backup", all, "--name", "first")
+        let whole = try size(of: all)
+        let recent = try Ballast("recent", bytes: 1 << 20, at: cluster[0])
+        let (beginNs, answers) = (LoadWorker.nowNs, load.count)
+        try cluster[2].order("backup", all, "--name", "second")
+        #expect(load.count > answers)
+        let record = load.stop()
+        #expect(record.troubles.map(\.description) == [])
+        // Three replicas of each value. The load's own few keys are part of the difference.
+        let difference = try size(of: all) - whole
+        print("The first backup takes \(whole) bytes, the second \(difference) more")
+        #expect(whole > 21 << 20)
+        #expect(((2700 << 10)..<(4500 << 10)).contains(difference))
+        let before = try state(at: cluster[0])
+        let lost = try writeWhatIsLost(in: cluster)
+        for node in cluster.nodes { node.kill() }
+
+        let new = try Cluster(nodes: 1, ["restore": all, "rebalance": "manual"])
+        for _ in 2...5 { try new.add(["restore": ""]) }
+        try new[0].order("commit")
+        try new.waitForRest()
+        #expect(try new.partitionsHeld().sorted() == [38, 38, 38, 39, 39])
+        try new.waitUntilReady()
+        for node in new.nodes {
+            let after = try state(at: node)
+            #expect(zip(before, after).first { $0 != $1 }.map { [$0, $1] } == nil)
+        }
+        try check(new[4])
+        #expect(try old.missing(at: new[3]) + recent.missing(at: new[4]) == [])
+        let kept = promised(of: record, by: beginNs)
+        #expect(try new.defects(in: kept, load.plan, .eventual, after: .hints) == [])
+        try expectNewDots(in: new, beside: lost)
+    }
+
+    @Test func `a cluster that has lost everything comes back from its members' backups`() throws {
         let cluster = try Cluster(nodes: 3)
         let folder = try TemporaryFolder()
         try write(to: cluster[0])
         let made = try backUp(cluster[1], folder.path("all"))
         #expect(made.isSuccess, "\(made.errors)")
         #expect(try cluster[0].call("SET", "key:0", "later") == .ok)
+        let lost = try writeWhatIsLost(in: cluster)
         #expect(try backUp(cluster[0], "--check", folder.path("all")).isSuccess)
         for node in cluster.nodes {
             node.kill()
@@ -55,6 +139,7 @@ extension ClusterScenarios.BackupScenarios {
         for node in cluster.nodes { try node.waitUntilServing() }
         try cluster.waitUntilReady()
         for node in cluster.nodes { try check(node) }
+        try expectNewDots(in: cluster, beside: lost)
         // The setting may stay: it counts once. And no dot was used twice, or this would be lost.
         for node in cluster.nodes {
             #expect(try node.call("SET", "key:1", "from \(node.name)") == .ok)
@@ -78,16 +163,8 @@ extension ClusterScenarios.BackupScenarios {
             nodes: 1, ["restore": folder.path("all"), "partitions": "128"])
         try check(new[0])
         #expect(try new[0].info("members") == "1")
+        #expect(try new[0].info("partitions_held") == "128")
         try wait(for: "all keys to be counted") { try new[0].call("DBSIZE") == .integer(503) }
-        let second = try new.add(["restore": ""])
-        try new.waitUntilReady()
-        try wait(for: "both to hold all", within: .seconds(120)) {
-            try second.info("partitions_held") == "128"
-        }
-        new[0].kill()
-        second.settings["r"] = "1"
-        #expect(try second.call("CONSISTENCY", "R", "ONE") != .null)
-        #expect(try second.call("GET", "key:7") == .bulk("1"))
     }
 
     /// Else one has what others have deleted since, and brings it back.

@@ -7,10 +7,10 @@ extension ClusterScenarios {
 }
 
 extension Server {
-    /// All keys, by SCAN from its start to its end.
-    func scan(count: Int = 10, match: String? = nil) throws -> [String] {
+    /// All keys, by SCAN from its start, or from a cursor, to its end.
+    func scan(count: Int = 10, match: String? = nil, from start: String = "0") throws -> [String] {
         var keys: [String] = []
-        var cursor = "0"
+        var cursor = start
         repeat {
             let pattern = match.map { ["MATCH", $0] } ?? []
             let words = ["SCAN", cursor, "COUNT", "\(count)"] + pattern

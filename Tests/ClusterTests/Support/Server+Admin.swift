@@ -9,9 +9,12 @@ extension Server {
         ["--admin", place.admin.text] + words
     }
 
-    func martletctl(_ words: String...) throws -> Run {
+    func martletctl(_ words: String...) throws -> Run { try martletctl(words)() }
+
+    /// The same for any thread to run.
+    func martletctl(_ words: [String]) -> @Sendable () throws -> Run {
         let line = place.launcher + [Self.admin] + adminArguments(words)
-        return try Run(line[0], Array(line.dropFirst()))
+        return { try Run(line[0], Array(line.dropFirst())) }
     }
 
     func launchMartletctl(_ words: String...) throws -> ChildProcess {
