@@ -43,6 +43,25 @@ private struct Foreground {
 
 @Suite struct PacerTests {
     @Test(arguments: [0, 20])
+    func `records that move, and can wait, are charged for beside clients`(commands: Int) {
+        var load = Foreground()
+        load.pass(seconds: 3, commands: commands)
+        load.pacer.noteMoved(records: 1000)
+        #expect((load.pacer.grant(nowNs: load.nowNs + 1_000_000) > 0) == (commands == 0))
+    }
+
+    @Test func `long passes slow nothing down where nobody waits for them`() {
+        var pacer = Pacer()
+        for step in 1...20_000 as ClosedRange<UInt64> {
+            let nowNs = step * 1_000_000
+            if step > 10_000 { pacer.spend(pacer.grant(nowNs: nowNs)) }
+            pacer.notePass(ns: step > 10_000 ? 2_000_000 : 10_000)
+            pacer.tick(nowNs: nowNs)
+        }
+        #expect(pacer.share == 1)
+    }
+
+    @Test(arguments: [0, 20])
     func `keys that were compared in vain are charged for beside clients`(commands: Int) {
         var load = Foreground()
         load.pass(seconds: 3, commands: commands)

@@ -88,6 +88,8 @@ struct ObjectCache {
     private var sweepNext: Int?
     /// The first slot that was due and had a request under way: the next round begins there.
     private var sweepHeld: Int?
+    /// Where keys have become others' since a sweep has last come to its end.
+    private var unswept: [ClosedRange<Position>] = []
     var bytesMax: Int
 
     private static let vacant = UInt64.max
@@ -201,8 +203,14 @@ struct ObjectCache {
 
     var isSweeping: Bool { sweepNext != nil }
 
-    /// Some keys are others' from now on: their slots go with the next `sweep`s.
-    mutating func beginSweep() { (sweepNext, sweepHeld) = (0, nil) }
+    /// Keys at these positions are others' from now on: their slots go with the next `sweep`s.
+    mutating func beginSweep(of arcs: [ClosedRange<Position>]) {
+        (sweepNext, sweepHeld) = (0, nil)
+        unswept += arcs
+    }
+
+    /// Whether some of these may be left at the positions.
+    func isUnswept(_ arc: ClosedRange<Position>) -> Bool { unswept.contains(where: arc.overlaps) }
 
     /// Removes the slots of keys at such positions, as far as so many steps go.
     mutating func sweep(_ steps: Int, where isGone: (Position) -> Bool) {
@@ -219,6 +227,7 @@ struct ObjectCache {
             sweepNext = end
         } else {
             (sweepNext, sweepHeld) = (sweepHeld, nil)
+            if sweepNext == nil { unswept = [] }
         }
     }
 

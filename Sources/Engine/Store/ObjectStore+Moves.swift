@@ -15,7 +15,7 @@ extension ObjectStore {
         guard !partitions.isEmpty else { return }
         // What may be left of an earlier time was not kept up to date since.
         let arcs = partitions.map(scope.routing.partitioning.positions(of:))
-        if mayHoldOthers || arcs.contains(where: { arc in unswept.contains(where: arc.overlaps) }) {
+        if mayHoldOthers || arcs.contains(where: cache.isUnswept) {
             removeFromMemory { position in arcs.contains { $0.contains(position) } }
         }
         drop(partitions, &scope)
@@ -31,6 +31,12 @@ extension ObjectStore {
         scope.dots.noteLeft()
         drop(partitions, &scope)
         beginSweep(of: partitions.map(scope.routing.partitioning.positions(of:)))
+    }
+
+    /// Partitions were dealt out anew, in a cluster that was found empty. What has come since must
+    /// not stay in memory: when its partition comes back, it would pass for stored.
+    mutating func noteOtherHolders() {
+        beginSweep(of: [Position(rawValue: 0)...Position(rawValue: .max)])
     }
 
     /// The cluster was flushed: what this shard holds goes, in one batch.

@@ -23,8 +23,6 @@ struct ObjectStore: Sendable {
     var parked = ParkedEvents()
     /// Whether a start has found partitions that may be others' by now.
     var mayHoldOthers = false
-    /// Where keys have become others' since the memory was last swept whole.
-    private(set) var unswept: [ClosedRange<Position>] = []
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
         cache = ObjectCache(bytesMax: settings.cacheBytesMax)
@@ -568,10 +566,7 @@ struct ObjectStore: Sendable {
     }
 
     /// Objects at these positions leave the memory little by little.
-    mutating func beginSweep(of arcs: [ClosedRange<Position>]) {
-        unswept += arcs
-        cache.beginSweep()
-    }
+    mutating func beginSweep(of arcs: [ClosedRange<Position>]) { cache.beginSweep(of: arcs) }
 
     /// The same at once, however long that takes.
     mutating func removeFromMemory(where isGone: (Position) -> Bool) {
@@ -584,16 +579,9 @@ struct ObjectStore: Sendable {
         doubtful.split(split)
     }
 
-    /// Partitions were dealt out anew, in a cluster that was found empty. What has come since must
-    /// not stay in memory: when its partition comes back, it would pass for stored.
-    mutating func noteOtherHolders() {
-        beginSweep(of: [Position(rawValue: 0)...Position(rawValue: .max)])
-    }
-
     /// Lets objects go of keys that are others' now.
     mutating func sweepMemory(_ steps: Int, where isGone: (Position) -> Bool) {
         cache.sweep(steps, where: isGone)
-        if !cache.isSweeping { unswept = [] }
     }
 
     /// The same of those that may hide what the disk has lost.

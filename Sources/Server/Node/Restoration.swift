@@ -141,8 +141,9 @@ struct Restoration {
         guard !all.isEmpty else { throw .refused(reason: "\(path) holds no backup") }
         var defects: [String] = []
         var best: [Part] = []
-        for newest in all.sorted(by: { $0.backup.time > $1.backup.time })
-        where name == nil || newest.note.name == name {
+        // Times are whole seconds, and two backups may be of the same one.
+        all.sort { ($0.backup.time, $0.backup.number) > ($1.backup.time, $1.backup.number) }
+        for newest in all where name == nil || newest.note.name == name {
             let parts = all.filter {
                 $0.note.name == newest.note.name && $0.note.cluster == newest.note.cluster
                     && $0.note.epoch == newest.note.epoch
