@@ -62,8 +62,8 @@ public struct Consistency: Sendable, Equatable {
         return resolved
     }
 
-    /// Where n has grown since they were resolved, as it may while a node stands still, as many more
-    /// are asked: quorums that had to meet then still do.
+    /// Where n has grown since they were resolved, as it may while a node stands still, as many
+    /// more are asked: quorums that had to meet then still do.
     func raised(to replicas: Int) -> Consistency {
         guard base > 0, replicas > base else { return self }
         var raised = resolved(under: replicas)

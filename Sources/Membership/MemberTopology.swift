@@ -38,8 +38,8 @@ public struct MemberTopology: Sendable {
         /// See whether this node stores anything later than the flush stamp, and apply `inspected`.
         /// That it stores nothing holds only once no client's write is under way: wait for that.
         case inspect(Preparation)
-        /// Store durably, before the effects that follow, that this node holds writes until it knows
-        /// what has come of the attempt; nil: that it does so no more.
+        /// Store durably, before the effects that follow, that this node holds writes until it
+        /// knows what has come of the attempt; nil: that it does so no more.
         case promise(Preparation?)
         /// Tell whoever leads now, which may be this node, that it still does.
         case remind(Preparation)

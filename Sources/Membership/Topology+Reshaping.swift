@@ -45,8 +45,8 @@ extension Topology {
         }
         guard count <= max(n, capacities.count) else {
             throw .shapeInvalid(
-                "\(count) replicas take as many members, and \(capacities.count) are there to stay: "
-                    + "let more nodes join first")
+                "\(count) replicas take as many members, and \(capacities.count) are there to "
+                    + "stay: let more nodes join first")
         }
         if let defect = keyspaces.defect(n: count) {
             throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")

@@ -32,8 +32,8 @@ public struct Topology: Hashable, Sendable {
     /// By partition: the epoch that last gave it to other replicas, or dropped what it held. Who
     /// goes by another one is not served: see `PlacementView`.
     public internal(set) var fences: [UInt64]
-    /// The epoch that last split partitions; 0 where none has. Requests on keys pass it, but what is
-    /// said of a partition as a whole means something else on either side.
+    /// The epoch that last split partitions; 0 where none has. Requests on keys pass it, but what
+    /// is said of a partition as a whole means something else on either side.
     public internal(set) var splitEpoch: UInt64 = 0
     /// Partitions on their way to other replicas. Ascending.
     public internal(set) var transfers: [Transfer] = []

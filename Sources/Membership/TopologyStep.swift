@@ -171,9 +171,9 @@ extension TopologyStep.Placement {
 
 // The format of a step. On disk and on the wire, as a command of the log. Never reorder or reuse.
 //
-//     version (1) = 0x84, or 0x83 where n is the same, or 0x82 where the plan is, too, or 0x81 where
-//         nothing about moves is different, and no member leaves: a topology that stands there whole
-//         begins below 0x80
+//     version (1) = 0x84, or 0x83 where n is the same, or 0x82 where the plan is, too, or 0x81
+//         where nothing about moves is different, and no member leaves: a topology that stands
+//         there whole begins below 0x80
 //     epoch that it goes on from, its own, next number, flush stamp (4 varints)
 //     members that are new or different: count (varint), then each, and (1) 1 where it is lost, and
 //         2 more where it leaves

@@ -116,7 +116,9 @@ public struct Partitioning: Hashable, Sendable {
 
     /// The partitions that have any of these positions, ascending.
     public func partitions(of positions: ClosedRange<Position>) -> [PartitionID] {
-        let (first, last) = (partition(of: positions.lowerBound), partition(of: positions.upperBound))
+        let (first, last) = (
+            partition(of: positions.lowerBound), partition(of: positions.upperBound)
+        )
         return (first.rawValue...last.rawValue).map { PartitionID(rawValue: $0) }
     }
 
@@ -145,7 +147,9 @@ public struct Partitioning: Hashable, Sendable {
     /// can have been.
     public func meaning(of name: PartitionName) -> (PartitionID, in: Partitioning)? {
         let (number, founded) = (Int(name.rawValue), Partitioning(count: count >> doublings))
-        guard number >= founded.count else { return (PartitionID(rawValue: name.rawValue), founded) }
+        guard number >= founded.count else {
+            return (PartitionID(rawValue: name.rawValue), founded)
+        }
         let count = 1 << (Int.bitWidth - 1 - number.leadingZeroBitCount)
         guard count > founded.count, count <= Self.countMax else { return nil }
         return (PartitionID(rawValue: UInt16(number - count)), founded.split(into: count))

@@ -21,9 +21,9 @@ public import Placement
 //     key "flush-begun"     u64 (big endian): the stamp of the last flush that came here
 //     key "flush-mark" …    see `FlushMark`
 //     key "restored"        the topology of the cluster whose backup this directory began with
-//     key "gap" u16 (big endian)  present: this node has lost something of the partition of this name
-//     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty cluster:
-//                           writes are held until it is known whether it was made
+//     key "gap" u16 (big endian)  present: this node has lost something of the partition so named
+//     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
+//                           cluster: writes are held until it is known whether it was made
 
 /// Names of the records that a node keeps about itself, in `Family.meta`.
 public enum NodeFactKey {

@@ -77,7 +77,7 @@ enum Manual {
         switch setting.agreement {
         case .own: break
         case .same: facts += " Should be the same on all nodes."
-        case .founded: facts += " Fixed when the cluster is made."
+        case .founded: facts += " Only for founding a cluster."
         }
         for line in wrapped(facts, width: 88) { out += "# \(line)\n" }
         // Nothing to show for what is empty by default: a line to copy stays a comment.

@@ -66,7 +66,7 @@ extension Setting {
             A partition is the unit in which data is placed and moved. Shares are even to within one
             partition, so ten or more for each node (partitions · n / nodes) keep them so; each
             costs every node a little memory and bookkeeping. 256 serve up to about 75 nodes at n =
-            3. Fixed when the cluster is made: nodes that join take over the cluster's number.
+            3. Nodes that join take over the cluster's number; 'martletctl partitions' doubles it.
             """),
         Setting(
             .cluster, "shards", \.shards, Automatic(Count(1...64)), default: "auto",

@@ -6,7 +6,7 @@ extension Setting {
             """
             A cluster of fewer nodes keeps as many replicas as it has nodes. Storage, write traffic
             and the work of repair grow with n. 3 lets one node be away while reads still see every
-            write (r + w > n), 5 lets two.
+            write (r + w > n), 5 lets two. 'martletctl replicas' changes it in a running cluster.
             """),
         Setting(
             .replication, "r", \.r, ReplicaQuorum(), default: "QUORUM", isChangeable: true,

@@ -8,7 +8,9 @@ extension Governance {
     func tickClock(_ index: Int) {
         guard let process = cluster[index].process, let topology = process.control.topology
         else { return }
-        clock(.membersChanged(topology.activeMembers.map(\.number), isPlanned: topology.isMoving), at: index)
+        clock(
+            .membersChanged(topology.activeMembers.map(\.number), isPlanned: topology.isMoving),
+            at: index)
         clock(.ticked, at: index)
     }
 

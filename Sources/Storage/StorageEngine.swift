@@ -72,8 +72,8 @@ public protocol StorageEngine: AnyObject, Sendable {
         _ family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> Bool
 
-    /// What the table files take from `start` up to `end`, about, with all that is deleted there and
-    /// not rewritten yet. May read indexes: never on a loop.
+    /// What the table files take from `start` up to `end`, about, with all that is deleted there
+    /// and not rewritten yet. May read indexes: never on a loop.
     func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64
 
     /// How many keys `family` holds, about: overwritten and deleted records not yet compacted away

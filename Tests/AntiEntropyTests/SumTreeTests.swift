@@ -113,7 +113,8 @@ import Testing
             TreeLog.append(trees[partition.index], of: partitioning.name(of: partition), to: &value)
         }
         var wanted = trees.flatMap { $0.split(into: 8) }
-        func note(_ mark: KeyMark, _ at: Position, in trees: inout [SumTree], _ ring: Partitioning) {
+        func note(_ mark: KeyMark, _ at: Position, in trees: inout [SumTree], _ ring: Partitioning)
+        {
             trees[ring.partition(of: at).index].replace(
                 .none, with: mark, in: Segments.index(of: at, ring, scale: scale),
                 of: Segments.count(of: ring, scale: scale))

@@ -227,8 +227,8 @@ extension ClusterScenarios.StartScenarios {
         let second = try Server("second", settings: ["n": "3", "partitions": "128"])
         second.seeds = [first.peerAddress]
         try second.start()
-        #expect(second.log.contains("'n' is 3 here, but the cluster was made with 5"))
-        #expect(second.log.contains("'partitions' is 128 here, but the cluster was made with 64"))
+        #expect(second.log.contains("'n' is 3 here, but the cluster has 5"))
+        #expect(second.log.contains("'partitions' is 128 here, but the cluster has 64"))
         #expect(try second.info("r") == "3")
         #expect(try first.call("CONFIG", "SET", "r", "QUORUM") == .ok)
         #expect(try !first.martletctl("status").output.contains("Note:"))

@@ -44,7 +44,7 @@ import Testing
         for number in 0..<100 { _ = cache.insert(key(number), object(number), writtenBatch: 0) }
         guard let held = cache.find(key(7)) else { return _ = Issue.record("it is not found") }
         cache[held].pins = 1
-        cache.beginSweep()
+        cache.beginSweep(of: [])
         for _ in 0..<100 { cache.sweep(10) { _ in true } }
         #expect(cache.count == 1)
         cache[held].pins = 0

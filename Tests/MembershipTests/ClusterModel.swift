@@ -87,7 +87,8 @@ struct ClusterModel {
 
     mutating func restart(_ index: Int) {
         guard let node = nodes[index] else { return }
-        nodes[index]?.machine = MemberTopology(id: description(index).id, topology: node.stored, promise: node.promise)
+        nodes[index]?.machine = MemberTopology(
+            id: description(index).id, topology: node.stored, promise: node.promise)
         guard index == 1, let stored = node.stored else { return }
         term += 1
         authority = TopologyAuthority(

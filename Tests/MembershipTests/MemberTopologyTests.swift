@@ -180,7 +180,8 @@ import Testing
         #expect(apply(.ticked, to: &member, at: 2) == [.promise(nil), .resumeWrites])
     }
 
-    @Test func `who has said that it is empty holds writes until it knows, past a restart`() throws {
+    @Test func `who has said that it is empty holds writes until it knows, past a restart`() throws
+    {
         var member = MemberTopology(
             id: description(2).id, topology: try cluster(3), promise: preparation)
         #expect(apply(.ticked, to: &member, at: 1000) == [.remind(preparation)])

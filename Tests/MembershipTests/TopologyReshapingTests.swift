@@ -74,7 +74,8 @@ import Testing
         (.replicate(n: 4), "let more nodes join first"),
         (.replicate(n: 2), "change the keyspaces first"),
     ])
-    func `what cannot be is refused, with what to do`(change: TopologyChange, words: String) throws {
+    func `what cannot be is refused, with what to do`(change: TopologyChange, words: String) throws
+    {
         let topology = try cluster(3, partitions: 128)
             .applying(.setKeyspace(prefix: [1], quorums(w: .number(3))), clusterIsEmpty: false)
         let refusal = try #require(topology.refusal(ofShape: change))

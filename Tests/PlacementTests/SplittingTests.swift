@@ -14,7 +14,9 @@ import Testing
 
     @Test func `a name means the same positions however the ring is cut`() throws {
         for ring in rings {
-            for partition in ring.all.lazy.filter({ $0.index % 61 == 0 || $0.index == ring.count - 1 }) {
+            for partition in ring.all.lazy.filter({
+                $0.index % 61 == 0 || $0.index == ring.count - 1
+            }) {
                 for other in rings {
                     let (found, cut) = try #require(other.meaning(of: ring.name(of: partition)))
                     #expect(found == partition && cut == ring)

@@ -9,14 +9,17 @@ import Testing
     private func member(_ index: Int) -> MemberDescription {
         MemberDescription(
             id: UniqueID(high: 1, low: UInt64(index)),
-            addresses: MemberAddresses(peer: "n\(index):1", client: "n\(index):2", admin: "n\(index):3"),
+            addresses: MemberAddresses(
+                peer: "n\(index):1", client: "n\(index):2", admin: "n\(index):3"),
             zone: "", weight: 100)
     }
 
     private func cluster() throws -> Topology {
         let first = Topology.founded(
             by: member(1), clusterID: UniqueID(high: 1, low: 1), n: 3, partitions: 256)
-        return try (2...5).reduce(first) { try $0.applying(.join(member($1)), clusterIsEmpty: true) }
+        return try (2...5).reduce(first) {
+            try $0.applying(.join(member($1)), clusterIsEmpty: true)
+        }
     }
 
     /// The partitions that are rewritten at node 1, where those of others take so much each.

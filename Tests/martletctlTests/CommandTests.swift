@@ -454,7 +454,11 @@ import Testing
             ),
             (
                 ["keyspace", "set", "a:", "n=3"],
-                "a quorum is set by r=, w=, pr=, pw= or dw=, not by 'n=3'"
+                "n is the same for all keys: 'martletctl replicas N' changes it"
+            ),
+            (
+                ["keyspace", "set", "a:", "x=3"],
+                "a quorum is set by r=, w=, pr=, pw= or dw=, not by 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],

@@ -11,8 +11,8 @@ public import Membership
 ///
 /// Ordering contract: effects are carried out in order, and those after a `persist` only once it is
 /// durable. Those that wait for the topology (`waitsForTopology`) wait for each other besides:
-/// after a `store` or `promise` until it is durable, after an `adopt` until every shard serves by it.
-/// The others pass them, so that a leader is heard while its shards are dropping what was flushed.
+/// after a `store` or `promise` until it is durable, after an `adopt` until every shard serves by
+/// it. The others pass them, so that a leader is heard while its shards drop what was flushed.
 ///
 /// Confined to the node's control loop.
 public struct ControlPlane: Sendable {
@@ -149,7 +149,8 @@ public struct ControlPlane: Sendable {
     }
 
     package init(
-        id: UniqueID, topology: Topology, consensus: RaftStored, promise: Preparation?, seed: UInt64,
+        id: UniqueID, topology: Topology, consensus: RaftStored, promise: Preparation?,
+        seed: UInt64,
         settings: Settings
     ) {
         invariant(topology.member(id: id) != nil, "a control plane of a node that is no member")
@@ -258,7 +259,8 @@ public struct ControlPlane: Sendable {
             case .resumeWrites: effects.append(.holdWrites(false))
             case .promise(let preparation): effects.append(.promise(preparation))
             case .remind(let preparation) where raft.leader == raft.node:
-                decide(.prepared(by: raft.node, preparation, isEmpty: true), now: now, into: &effects)
+                decide(
+                    .prepared(by: raft.node, preparation, isEmpty: true), now: now, into: &effects)
             case .remind(let preparation):
                 guard let leader = raft.leader else { break }
                 effects.append(.send(leader, .prepared(preparation, isEmpty: true)))

@@ -162,14 +162,6 @@ extension DataPlane {
         serve(event, slot: slot)
     }
 
-    /// A load does that by itself.
-    mutating func settleStamps(of key: ObjectKey) {
-        guard let slot = intake.coordinator.objects.look(for: key) else {
-            return park(.expiry, for: key)
-        }
-        intake.coordinator.objects.settleStamps(slot: slot, &scope)
-    }
-
     /// An admin asks what the replicas hold. Nothing is merged or repaired for that: looking at
     /// replicas must not change what they hold.
     mutating func describe(_ key: ObjectKey, token: UInt64, timeoutMs: UInt64) {
@@ -181,15 +173,6 @@ extension DataPlane {
     }
 
     // MARK: Records that cannot be read
-
-    /// The key's record was found damaged, though nobody has asked for it: it is written anew, as
-    /// it is in memory, or as others have it.
-    mutating func restore(_ key: ObjectKey) {
-        guard let slot = intake.coordinator.objects.look(for: key) else {
-            return park(.restoration, for: key)
-        }
-        intake.coordinator.objects.rewrite(slot: slot, &scope)
-    }
 
     private mutating func rescue(_ key: ObjectKey, for waiting: [ParkedEvents.Waiter]) {
         scope.counters.corruptRecords += 1

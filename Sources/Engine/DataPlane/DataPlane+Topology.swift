@@ -14,8 +14,12 @@ internal import Records
 extension DataPlane {
     mutating func adopt(_ topology: Topology) {
         guard topology.epoch > scope.routing.epoch, intake.suspension == nil else { return }
-        let isSplit = topology.partitioning != scope.routing.partitioning
-        if isSplit { split(by: topology) }
+        if let split = scope.split(by: topology) {
+            intake.coordinator.objects.split(split, scope)
+            keeper.split(split, &scope)
+            deliverer.split()
+            healer.split(split, &scope)
+        }
         let change = scope.routing.adopt(topology, givesEarly: scope.bug == .dropsWhileRead)
         if change.isMove { intake.noteOtherCoordinators() }
         healer.closeGaps(of: scope.routing.gaps.partitions, &scope)
@@ -31,23 +35,11 @@ extension DataPlane {
         }
         intake.coordinator.objects.gain(change.taken, &scope)
         healer.follow(change, &scope)
-        if isSplit { healer.askAnew(intake.coordinator.objects.trees, &scope) }
         for one in early.take() {
             receive(
                 one.late(nowNs: scope.now.monotonicNs), from: one.node, link: one.link, one.header)
         }
         intake.settleStanding(&scope)
-    }
-
-    private mutating func split(by topology: Topology) {
-        let split = Split(earlier: scope.routing.partitioning, finer: topology.partitioning)
-        let gaps = scope.routing.gaps.partitions.map(split.earlier.name)
-        scope.routing.split(split, by: topology)
-        scope.renameGaps(gaps)
-        intake.coordinator.objects.split(split, scope)
-        keeper.split(split, &scope)
-        deliverer.split()
-        healer.split(split, &scope)
     }
 
     /// This node must not serve. What is under way is not acknowledged either.

@@ -101,7 +101,7 @@ public struct DataPlane: Sendable {
         case .gapsFound(let partitions): healer.openGaps(partitions, &scope)
         case .damageFound(let partitions, let keys):
             for partition in partitions { intake.coordinator.objects.trees.lookOver(partition) }
-            for key in keys { restore(key) }
+            for key in keys { intake.coordinator.objects.restore(key, &scope) }
         case .healingChanged(let periodNs, let scrubNs, let purgeRestNs):
             healer.configure(periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &scope)
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
@@ -221,8 +221,8 @@ public struct DataPlane: Sendable {
             inquiries.note(id, scope.routing.node, hints: kept, &scope)
         case .healing(let errand):
             healer.carryOut(errand, &keeper, &intake.coordinator.objects, &scope)
-        case .restore(let key): restore(key)
-        case .settleStamps(let key): settleStamps(of: key)
+        case .restore(let key): intake.coordinator.objects.restore(key, &scope)
+        case .settleStamps(let key): intake.coordinator.objects.settleStamps(of: key, &scope)
         case .begin(let request): intake.begin(request, &keeper, &scope)
         case .admit(let request): intake.admit(request, &keeper, &scope)
         case .putBack(let arrivals): intake.putBack(arrivals, &scope)

@@ -270,7 +270,8 @@ struct Exchanges: Sendable {
             if pairs[flight.pair].suspectsTree { trees.suspect(partition, scope) }
             let pauseNs = pairs[flight.pair].pauseNs(
                 from: Self.restNs,
-                to: isAwaited(flight.pair, scope) ? Self.againNs : scope.settings.antiEntropyPeriodNs)
+                to: isAwaited(flight.pair, scope)
+                    ? Self.againNs : scope.settings.antiEntropyPeriodNs)
             end(flight.id, inNs: pauseNs, &scope)
         }
     }

@@ -109,11 +109,6 @@ struct Healer: Sendable {
         freshness.split(split, scope)
     }
 
-    /// What was asked about partitions before they were split was refused, or is not understood.
-    func askAnew(_ trees: Trees, _ scope: inout Scope) {
-        freshness.askAll(exchanges, trees, &scope)
-    }
-
     /// Whether the others have given back what the disk had lost of the partition by then: all of
     /// it was read since, and was found the same at each of them afterwards.
     func isWhole(

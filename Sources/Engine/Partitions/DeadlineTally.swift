@@ -87,5 +87,7 @@ public struct DeadlineTally: Sendable {
 
 extension Int {
     /// One of so many even shares, which add up to it.
-    func share(_ place: Int, of count: Int) -> Int { self / count + (place == 0 ? self % count : 0) }
+    func share(_ place: Int, of count: Int) -> Int {
+        self / count + (place == 0 ? self % count : 0)
+    }
 }

@@ -1,3 +1,4 @@
+internal import Membership
 internal import Placement
 
 /// Partitions become more: each one equal parts, which stay with its replicas and its shard.
@@ -28,5 +29,18 @@ struct Split: Sendable {
             for part in parts(of: partition) { next[part] = value }
         }
         return next
+    }
+}
+
+extension Scope {
+    /// Goes by the topology's partitions from now on, and by nothing else of it yet; nil where they
+    /// are the same.
+    mutating func split(by topology: Topology) -> Split? {
+        guard topology.partitioning != routing.partitioning else { return nil }
+        let split = Split(earlier: routing.partitioning, finer: topology.partitioning)
+        let gaps = routing.gaps.partitions.map(split.earlier.name)
+        routing.split(split, by: topology)
+        renameGaps(gaps)
+        return split
     }
 }

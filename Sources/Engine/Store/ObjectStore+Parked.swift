@@ -42,6 +42,19 @@ extension ObjectStore {
         return true
     }
 
+    /// The key's record was found damaged, though nobody has asked for it: it is written anew, as
+    /// it is in memory, or as others have it. Where too much waits, it is found another time.
+    mutating func restore(_ key: ObjectKey, _ scope: inout Scope) {
+        guard let slot = look(for: key) else { return _ = park(.restoration, for: key, &scope) }
+        rewrite(slot: slot, &scope)
+    }
+
+    /// The same for one with stamps that no clock can have given. A load settles them by itself.
+    mutating func settleStamps(of key: ObjectKey, _ scope: inout Scope) {
+        guard let slot = look(for: key) else { return _ = park(.expiry, for: key, &scope) }
+        settleStamps(slot: slot, &scope)
+    }
+
     private func hasRoomToPark(_ scope: inout Scope) -> Bool {
         let isFull =
             parked.count >= scope.settings.parkedMax

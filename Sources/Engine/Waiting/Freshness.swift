@@ -90,11 +90,7 @@ struct Freshness: Sendable {
         }
     }
 
-    func askAll(_ exchanges: Exchanges, _ trees: Trees, _ scope: inout Scope) {
-        for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
-    }
-
-    /// Those who were ahead have refused to answer: they get their time once more.
+    /// Those who were ahead have refused to answer: they are asked again, and get their time anew.
     mutating func split(_ split: Split, _ scope: Scope) {
         doubts = doubts.filter { !$0.isOver }.flatMap { doubt in
             split.parts(of: doubt.partition).map { part in
@@ -104,6 +100,7 @@ struct Freshness: Sendable {
             }
         }
         openCount = doubts.count
+        againNs = 0
         if deadlineNs < .max { deadlineNs = scope.now.monotonicNs + Self.patienceNs }
     }
 
@@ -191,7 +188,7 @@ struct Freshness: Sendable {
         }
         // Whose word is waited for may be lost for good by now.
         for place in doubts.indices { decide(place, &exchanges, &scope) }
-        askAll(exchanges, trees, &scope)
+        for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
     }
 }
 
@@ -201,7 +198,8 @@ extension Scope {
         let position = routing.partitioning.positions(of: partition).lowerBound
         let question = TreeQuestion.cut(
             position: position.rawValue, cutMs: trees.cutMs(of: partition))
-        let id = QuestionKind.freshness.id(UInt32(routing.partitioning.name(of: partition).rawValue))
+        let id = QuestionKind.freshness.id(
+            UInt32(routing.partitioning.name(of: partition).rawValue))
         send(.tree(id: id, question), to: node, about: routing.replicas(of: partition))
     }
 }

@@ -94,7 +94,9 @@ final class NodeServices: Sendable {
     var shardCount: Int { hosts.count }
 
     /// The shard that owns a position, however often partitions are split.
-    func shard(of position: Position) -> Int { partitioning.shard(of: position, among: hosts.count) }
+    func shard(of position: Position) -> Int {
+        partitioning.shard(of: position, among: hosts.count)
+    }
 
     /// Nil for a name that no partition of this cluster can have.
     func shard(of name: PartitionName) -> Int? {

@@ -12,7 +12,8 @@ extension NodeAdmin {
         let topology = topology
         return KeyspaceReport(
             epoch: topology.epoch, n: topology.n,
-            settings: QuorumReport(services.configuration.current.consistency(n: topology.quorumBase)),
+            settings: QuorumReport(
+                services.configuration.current.consistency(n: topology.quorumBase)),
             keyspaces: topology.keyspaces.all)
     }
 

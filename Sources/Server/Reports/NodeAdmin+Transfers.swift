@@ -50,7 +50,9 @@ extension NodeAdmin {
         let (storage, partitioning) = (services.storage, topology.partitioning)
         let sample = partitioning.all.filter { topology.placement.place(of: number, in: $0) != nil }
             .prefix(Self.sampledMax)
-        let sampled = sample.reduce(0) { $0 + storage.tableBytes(at: partitioning.positions(of: $1)) }
+        let sampled = sample.reduce(0) {
+            $0 + storage.tableBytes(at: partitioning.positions(of: $1))
+        }
         return Int(clamping: sampled) / sample.count * count
             + Int(clamping: storage.statistics.memtableBytes)
     }

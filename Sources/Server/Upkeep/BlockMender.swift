@@ -75,7 +75,8 @@ struct BlockMender: Sendable {
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
         waiting = try services.storage.findDamagedBlocks(countMax: Self.countMax).map { blocks in
-            let positions = RecordKey.position(of: blocks.start)...RecordKey.position(of: blocks.end)
+            let positions =
+                RecordKey.position(of: blocks.start)...RecordKey.position(of: blocks.end)
             let partitions = partitioning.partitions(of: positions).map(partitioning.positions(of:))
             return Damage(blocks: blocks, partitions: partitions)
         }

@@ -133,6 +133,7 @@ extension Housekeeping {
         let leastMs = isRoundOver && nextStep.isFirstRound ? Self.missedRoundPauseMs : 0
         let pauseMs = max(pauseMs, leastMs)
         guard pauseMs > 0 else { return count(nextStep) }
-        host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self, nextStep] in count(nextStep) }
+        host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self, nextStep] in count(nextStep)
+        }
     }
 }

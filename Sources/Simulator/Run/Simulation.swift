@@ -357,7 +357,8 @@ final class Simulation {
     /// one node: another one might read a merge that was never repaired.
     private func readEverything() {
         let all = ConsistencyOverride(
-            exactly: Consistency(r: max(plan.options.n, cluster.placement.replicaCount), w: 1, timeoutMs: 5000))
+            exactly: Consistency(
+                r: max(plan.options.n, cluster.placement.replicaCount), w: 1, timeoutMs: 5000))
         let nodes = cluster.members.map(\.index)
         for key in scene.history.keys {
             let one = nodes[Int.random(in: 0..<nodes.count, using: &random)]

@@ -73,6 +73,9 @@ private enum KeyspaceText {
         for word in words {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
+            guard sides[0] != "n" else {
+                throw .usage("n is the same for all keys: 'martletctl replicas N' changes it")
+            }
             guard sides.count == 2, quorums.contains(String(sides[0])) else {
                 throw .usage("a quorum is set by r=, w=, pr=, pw= or dw=, not by '\(word)'")
             }

@@ -11,7 +11,7 @@ extension Command {
         a few parts may be planned to move afterwards, where that is nearer to the members' weights.
 
         It takes effect at once, also during a plan and with 'rebalance manual', and cannot be taken
-        back: partitions are never merged. The setting 'partitions' is what a cluster is founded with.
+        back: partitions are never merged. The setting 'partitions' is for new clusters only.
         """)
 
     static let replicas = shape(
@@ -21,9 +21,9 @@ extension Command {
         It returns once that is planned: 'martletctl transfers --watch' shows how far it is, and
         'martletctl abort' takes it back.
 
-        Until the plan is over, QUORUM and ALL count by the greater of the former n and N. Where r and
-        w are set as numbers, raise them before, so that they add up to more than N. The setting 'n'
-        is what a cluster is founded with.
+        Until the plan is over, QUORUM and ALL count by the greater of the former n and N. Where
+        r and w are set as numbers, raise them before, so that they add up to more than N. The
+        setting 'n' is for new clusters only.
         """)
 
     private static func shape(
