@@ -24,7 +24,7 @@ public struct Setting: Sendable {
         case own
         /// All nodes should have the same.
         case same
-        /// Fixed when the cluster is made: a node that joins takes over the cluster's.
+        /// For founding a cluster only: a node that joins takes over the cluster's.
         case founded
     }
 

@@ -40,10 +40,10 @@ struct Options: Sendable, Equatable {
           --seconds S       run seeds for S seconds instead
           --first-seed S    begin with seed S (default: drawn by chance, and printed)
           --kind KIND       only seeds of one kind: data, agreement (who leads and votes, while
-                            members come and go), and, left out without --kind: pipelines
-                            (clients that send hundreds of commands at once), flushes (beside
-                            scans), restores (agreement, with disks put back or copied), moves
-                            (members join, leave and are lost); with --bug: look for it in these
+                            members come and go), moves (members join, leave and are lost),
+                            and, left out without --kind: pipelines (clients that send hundreds
+                            of commands at once), flushes (beside scans), restores (agreement,
+                            with disks put back or copied); with --bug: look for it in these
           --seed N          run seed N alone, and print its last events if a rule is broken
           --trace           with --seed: print the last events in any case
           --events N        how many events to print (default 60)

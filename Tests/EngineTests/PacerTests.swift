@@ -208,24 +208,24 @@ private struct Foreground {
         #expect(load.spent < 30_000_000)
     }
 
-    @Test func `slow passes count where no client is connected`() {
+    @Test(arguments: [true, false])
+    func `slow passes count where only peers have clients`(havePeersClients: Bool) {
         var pacer = Pacer()
         var nowNs: UInt64 = 1
-        func pass(ns: UInt64) {
-            for _ in 0..<300 {
+        func pass(ns: UInt64, ticks: Int) {
+            for _ in 0..<ticks {
                 nowNs += 10_000_000
-                for _ in 0..<10 { pacer.notePass(ns: ns) }
+                for _ in 0..<10 {
+                    pacer.notePass(ns: ns)
+                    if havePeersClients { pacer.notePeerRequest() }
+                }
                 pacer.tick(nowNs: nowNs)
             }
         }
-        pass(ns: 100_000)
+        pass(ns: 100_000, ticks: 300)
         let before = pacer.share
-        for _ in 0..<30 {
-            nowNs += 10_000_000
-            for _ in 0..<10 { pacer.notePass(ns: 5_000_000) }
-            pacer.tick(nowNs: nowNs)
-        }
-        #expect(pacer.share < before / 2)
+        pass(ns: 5_000_000, ticks: 30)
+        #expect(havePeersClients ? pacer.share < before / 2 : pacer.share == before)
     }
 
     @Test func `the least rate is kept by a loop that comes late to it`() {

@@ -13,9 +13,10 @@ import Testing
 @Suite struct SplitTests {
     private let keys = (0..<200).map { "k\($0)" }
 
-    private func makeCluster() throws -> Cluster {
+    private func makeCluster(comparesTrees: Bool = false) throws -> Cluster {
         var options = Cluster.Options()
         (options.nodes, options.shards) = (3, 3)
+        options.comparesTrees = comparesTrees
         let cluster = try Cluster(options)
         cluster.weather.messageMs = 3
         return cluster
@@ -74,7 +75,7 @@ import Testing
     }
 
     @Test func `a member that has lost all before a split has gaps in all parts`() throws {
-        let cluster = try makeCluster()
+        let cluster = try makeCluster(comparesTrees: true)
         for key in keys { cluster.submit("SET \(key) v", at: 1) }
         cluster.wait(ms: 500)
         cluster.stop(3)

@@ -68,7 +68,7 @@ import Testing
         for number in 1...3 {
             #expect(
                 apply(.prepared(by: node(number), first, isEmpty: true), to: &authority, at: 2)
-                    == [])
+                    == [.release(node(number), first)])
         }
         #expect(authority.topology.epoch == 3)
     }

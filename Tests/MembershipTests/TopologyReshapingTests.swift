@@ -59,7 +59,7 @@ import Testing
         try walk.stage(.replicate(n: n))
         try walk.stage(.split(partitions: 128))
         try walk.steer(.commit)
-        try walk.take(steps: 5)
+        try walk.take(steps: 2)
         try walk.steer(.abort)
         try walk.settle()
         #expect(walk.topology.n == 3 && rows(walk.topology) == [3])

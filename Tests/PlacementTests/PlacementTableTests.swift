@@ -223,7 +223,7 @@ import Testing
     }
 
     @Test func `a newer version is refused`() {
-        var reader = ByteReader([3, 6, 1])
-        #expect(throws: DecodingError.unknownVersion(3)) { try PlacementTable(from: &reader) }
+        var reader = ByteReader([4, 6, 1])
+        #expect(throws: DecodingError.unknownVersion(4)) { try PlacementTable(from: &reader) }
     }
 }

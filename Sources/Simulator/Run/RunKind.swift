@@ -2,7 +2,7 @@ internal import Essentials
 
 /// What a run is about.
 public enum RunKind: String, CaseIterable, Sendable {
-    /// Clients' data, while everything goes wrong.
+    /// Clients' data, while everything goes wrong, and members change now and then.
     case data
     /// Who leads and who votes, while members come and go and those who decide are aimed at.
     case agreement
@@ -13,7 +13,7 @@ public enum RunKind: String, CaseIterable, Sendable {
     case flushes
     /// As `agreement`, with disks that are put back or copied.
     case restores
-    /// Clients' data, while members join, leave and change their weights.
+    /// Clients' data, while members join, leave and change their weights all the time.
     case moves
 
     /// One seed in so many is about agreement, and of these one in so many restores disks.

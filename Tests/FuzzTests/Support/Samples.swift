@@ -140,7 +140,10 @@ enum Samples {
         let configured = keyspaces.compactMap {
             try? founded.applying($0, clusterIsEmpty: false)
         }
-        return joined + moving(founded) + configured
+        let reshaped = [TopologyChange.split(partitions: 128), .replicate(n: 2)].compactMap {
+            try? joined.last?.applying($0, clusterIsEmpty: false)
+        }
+        return joined + moving(founded) + reshaped + configured
     }()
 
     /// A second member gets its partitions, stage by stage.
@@ -184,7 +187,7 @@ enum Samples {
             .leave(UniqueID(high: 0xA, low: 1)), .weigh(UniqueID(high: 0xA, low: 1), weight: 50),
             .rezone(UniqueID(high: 0xA, low: 1), zone: "b"), .steer(.abort, plan: 4),
             .replace(UniqueID(high: 0xA, low: 1), by: UniqueID(high: 0xA, low: 2)),
-            .unsetKeyspace(prefix: [0]),
+            .unsetKeyspace(prefix: [0]), .split(partitions: 256), .replicate(n: 2),
         ] + keyspaces
 
     static let consensus: [RaftMessage.Kind] = {
