@@ -34,6 +34,7 @@ public struct BackupOrder: Sendable, Equatable {
         guard directory.hasPrefix("/") else {
             throw .refused("'\(directory)' is no absolute path")
         }
+        guard !directory.utf8.contains(0) else { throw .refused("a path has no zero bytes") }
         let name = json["name"]?.string
         if let name, !Self.isValid(name) {
             throw .refused("a backup's name has 1 to 64 letters, digits, dots, '-' and '_'")

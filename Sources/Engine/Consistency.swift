@@ -1,96 +1,128 @@
 internal import Commands
 internal import PeerProtocol
+public import Placement
 
-/// How many replicas one request needs, and how long it waits for them: numbers, resolved from
-/// `DEFAULT`, `QUORUM` and the like, and not yet bounded by the replicas a partition has.
+/// How many replicas one request needs, and how long it waits for them.
+///
+/// `QUORUM` and `ALL` stay words until it is known among which replicas they are counted
+/// (`bounded(by:)`): while n changes, some partitions have more than others, and one that is on its
+/// way has two sets of them. Its sets differ by one replica, which is compared with all others
+/// before it comes or goes: so a majority of each is enough, and no change costs a failure's worth.
 public struct Consistency: Sendable, Equatable {
-    // Every request is moved a few times with them, so they are kept small.
-    private var numbers: (r: UInt16, w: UInt16, pr: UInt16, pw: UInt16, dw: UInt16)
-    /// The n that the numbers were resolved under; 0 where they are meant whatever it is.
-    private var base: UInt16 = 0
+    /// A number, or a part of the replicas, as `Quorum.code` has it. Every request is moved a few
+    /// times with five of them.
+    private struct Count: Equatable {
+        private static let majority = Quorum.quorum.code
+        private static let all = Quorum.all.code
+
+        var code: UInt8
+
+        init(code: UInt8) { self.code = code }
+
+        init(_ number: Int) { code = UInt8(clamping: min(number, Int(Int8.max))) }
+
+        var quorum: Quorum { Quorum(code: code) ?? .all }
+
+        func of(_ replicas: Int) -> Int {
+            guard code > Int8.max else { return Int(code) }
+            return code == Self.majority ? replicas / 2 + 1 : replicas
+        }
+
+        mutating func replace(by quorum: Quorum?) {
+            switch quorum {
+            case .number(let number): self = Count(number)
+            case .one: code = 1
+            case .quorum: code = Self.majority
+            case .all: code = Self.all
+            case .default, nil: break
+            }
+        }
+    }
+
+    private var counts: (r: Count, w: Count, pr: Count, pw: Count, dw: Count)
+    /// Of how many replicas `r`, `w` and the others tell.
+    private var n: UInt8 = 1
     public var timeoutMs: UInt32
 
     public init(r: Int, w: Int, pr: Int = 0, pw: Int = 0, dw: Int = 0, timeoutMs: UInt32) {
-        numbers = (
-            UInt16(clamping: r), UInt16(clamping: w), UInt16(clamping: pr), UInt16(clamping: pw),
-            UInt16(clamping: dw)
-        )
+        counts = (Count(r), Count(w), Count(pr), Count(pw), Count(dw))
         self.timeoutMs = timeoutMs
     }
 
-    public var r: Int {
-        get { Int(numbers.r) }
-        set { numbers.r = UInt16(clamping: newValue) }
-    }
-    public var w: Int {
-        get { Int(numbers.w) }
-        set { numbers.w = UInt16(clamping: newValue) }
-    }
-    public var pr: Int {
-        get { Int(numbers.pr) }
-        set { numbers.pr = UInt16(clamping: newValue) }
-    }
-    public var pw: Int {
-        get { Int(numbers.pw) }
-        set { numbers.pw = UInt16(clamping: newValue) }
-    }
-    public var dw: Int {
-        get { Int(numbers.dw) }
-        set { numbers.dw = UInt16(clamping: newValue) }
-    }
-
-    public static func == (left: Consistency, right: Consistency) -> Bool {
-        left.numbers == right.numbers && left.timeoutMs == right.timeoutMs
-    }
-
     /// Nobody makes a request live longer here than a client may.
-    init(_ peer: PeerConsistency) {
-        self.init(
-            r: Int(peer.r), w: Int(peer.w), pr: Int(peer.pr), pw: Int(peer.pw), dw: Int(peer.dw),
-            timeoutMs: min(peer.timeoutMs, UInt32(ConsistencyOverride.timeoutMsMax)))
+    init(_ peer: PeerConsistency, n: Int) {
+        counts = (
+            Count(code: peer.r), Count(code: peer.w), Count(code: peer.pr), Count(code: peer.pw),
+            Count(code: peer.dw)
+        )
+        self.n = UInt8(clamping: n)
+        timeoutMs = min(peer.timeoutMs, UInt32(ConsistencyOverride.timeoutMsMax))
+    }
+
+    public var r: Int { counts.r.of(Int(n)) }
+    public var w: Int { counts.w.of(Int(n)) }
+    public var pr: Int { counts.pr.of(Int(n)) }
+    public var pw: Int { counts.pw.of(Int(n)) }
+    public var dw: Int { counts.dw.of(Int(n)) }
+
+    /// As they were asked for.
+    var quorums: Quorums {
+        var quorums = Quorums()
+        (quorums.r, quorums.w) = (counts.r.quorum, counts.w.quorum)
+        (quorums.pr, quorums.pw, quorums.dw) = (
+            counts.pr.quorum, counts.pw.quorum, counts.dw.quorum
+        )
+        return quorums
+    }
+
+    /// By what they come to.
+    public static func == (left: Consistency, right: Consistency) -> Bool {
+        (left.r, left.w, left.pr, left.pw, left.dw, left.timeoutMs)
+            == (right.r, right.w, right.pr, right.pw, right.dw, right.timeoutMs)
     }
 
     /// Whether one read can serve requests under both.
     func readsLike(_ other: Consistency) -> Bool {
-        r == other.r && pr == other.pr && base == other.base
+        counts.r == other.counts.r && counts.pr == other.counts.pr
     }
 
-    /// The same numbers, as meant for a cluster with this n.
-    func resolved(under n: Int) -> Consistency {
-        var resolved = self
-        resolved.base = UInt16(clamping: n)
-        return resolved
+    /// What `quorums` say, where they say something.
+    public func replaced(by quorums: Quorums) -> Consistency {
+        var result = self
+        result.counts.r.replace(by: quorums.r)
+        result.counts.w.replace(by: quorums.w)
+        result.counts.pr.replace(by: quorums.pr)
+        result.counts.pw.replace(by: quorums.pw)
+        result.counts.dw.replace(by: quorums.dw)
+        return result
     }
 
-    /// Where n has grown since they were resolved, as it may while a node stands still, as many
-    /// more are asked: quorums that had to meet then still do.
-    func raised(to replicas: Int) -> Consistency {
-        guard base > 0, replicas > base else { return self }
-        var raised = resolved(under: replicas)
-        let more = replicas - Int(base)
-        (raised.r, raised.w) = (r + more, w + more)
-        if pr > 0 { raised.pr += more }
-        if pw > 0 { raised.pw += more }
-        return raised
+    /// The same, telling its numbers for so many replicas.
+    public func among(_ replicas: Int) -> Consistency {
+        var result = self
+        result.n = UInt8(clamping: replicas)
+        return result
     }
 
-    /// As it travels with a forwarded request, with what is left of the time.
-    func forPeer(timeoutMs: UInt32) -> PeerConsistency {
-        PeerConsistency(
-            r: UInt8(clamping: r), w: UInt8(clamping: w), pr: UInt8(clamping: pr),
-            pw: UInt8(clamping: pw), dw: UInt8(clamping: dw), timeoutMs: timeoutMs)
+    /// As it travels with a forwarded request, with what is left of the time. Words travel only
+    /// where they mean two numbers: builds that know none take them for `ALL`.
+    func forPeer(_ replicas: ReplicaSet, timeoutMs: UInt32) -> PeerConsistency {
+        let isSettled = replicas.otherPrimaries == replicas.primaries
+        func code(_ count: Count) -> UInt8 {
+            isSettled ? UInt8(clamping: count.of(replicas.primaries)) : count.code
+        }
+        return PeerConsistency(
+            r: code(counts.r), w: code(counts.w), pr: code(counts.pr), pw: code(counts.pw),
+            dw: code(counts.dw), timeoutMs: timeoutMs)
     }
 
-    /// Bounded by what a partition of `replicas` replicas can give: a cluster of one node has one
+    /// Numbers for a set of `replicas`, and no more than it can give: a cluster of one node has one
     /// replica of everything, and its quorum is one.
     package func bounded(by replicas: Int) -> Consistency {
-        let most = UInt16(clamping: replicas)
-        var bounded = raised(to: replicas)
-        let numbers = bounded.numbers
-        bounded.numbers = (
-            min(max(numbers.r, 1), most), min(max(numbers.w, 1), most), min(numbers.pr, most),
-            min(numbers.pw, most), min(numbers.dw, most)
-        )
-        return bounded
+        func number(_ count: Count) -> Int { min(count.of(replicas), replicas) }
+        return Consistency(
+            r: max(number(counts.r), min(1, replicas)), w: max(number(counts.w), min(1, replicas)),
+            pr: number(counts.pr), pw: number(counts.pw), dw: number(counts.dw),
+            timeoutMs: timeoutMs)
     }
 }

@@ -1,14 +1,14 @@
 public import Commands
 public import Membership
-internal import Placement
+public import Placement
 
 /// Who has a say in the quorums of a request, and who goes before whom: the words of the command,
 /// those of the connection, the keyspace of the key, the settings of the node.
 ///
 /// A request is resolved once, by the node that its client is connected to, key by key; what comes
-/// of it are numbers, which travel with the request when another node coordinates it. So a request
-/// that is tried at two replicas, be it since one is late or since one has failed, runs under the
-/// same numbers at both, whichever topologies they know, and whatever settings they have.
+/// of it travels with the request when another node coordinates it. So a request that is tried at
+/// two replicas, be it since one is late or since one has failed, runs under the same numbers at
+/// both, whichever keyspaces they know, and whatever settings they have.
 ///
 /// While a change of a keyspace spreads, nodes resolve by different epochs. No request is under two
 /// policies for that, and each is acknowledged, or refused, under the numbers that it was begun
@@ -20,14 +20,17 @@ public struct ConsistencyRules: Sendable {
     /// What the node's settings say.
     private let settings: Consistency
     private let keyspaces: Keyspaces
-    private let n: Int
+    /// The most replicas that a partition has, or is to have.
+    private let replicasMax: Int
+    private let isMoving: Bool
     /// A mistake to make, for the simulator to find.
     package var bug = DeliberateBug.none
 
     public init(settings: Consistency, topology: Topology) {
-        self.settings = settings
+        self.settings = settings.among(topology.n)
         keyspaces = topology.keyspaces
-        n = topology.quorumBase
+        replicasMax = max(topology.n, topology.placement.replicaCount)
+        isMoving = topology.isMoving
     }
 
     /// Whether it depends on the key.
@@ -38,50 +41,56 @@ public struct ConsistencyRules: Sendable {
     public func resolve(_ wanted: ConsistencyOverride, for key: [UInt8]) -> Consistency {
         guard var quorums = keyspaces.quorums(of: key) else { return resolve(wanted) }
         if bug == .ignoresKeyspaceW { quorums.w = nil }
-        return settings.replaced(by: quorums, n: n).replaced(by: wanted, n: n)
+        return settings.replaced(by: quorums).replaced(by: wanted)
     }
 
-    /// How many replicas have to tell which keys they hold, for a command about all keys of a
-    /// connection that asks for `wanted`: as many as a read of any of the keys needs.
-    public func replicasOfScan(_ wanted: ConsistencyOverride) -> Int {
-        var count = max(resolve(wanted).r, resolve(wanted).pr)
-        for keyspace in keyspaces.all {
-            let numbers = settings.replaced(by: keyspace.quorums, n: n).replaced(by: wanted, n: n)
-            count = max(count, numbers.r, numbers.pr)
+    /// What a command of a transaction runs under: the most that any of its keys asks for. In
+    /// numbers, unless partitions may differ in their replicas.
+    public func strictest(_ wanted: ConsistencyOverride, of keys: [[UInt8]]) -> Quorums {
+        var strictest = Quorums()
+        for key in keys {
+            let quorums = resolve(wanted, for: key).quorums
+            for name in Quorums.Name.allCases {
+                let (one, other) = (quorums[name], strictest[name] ?? quorums[name])
+                let most = max(
+                    one?.count(of: replicasMax) ?? 0, other?.count(of: replicasMax) ?? 0)
+                strictest[name] = isMoving && one == other ? one : .number(most)
+            }
         }
-        return count
+        return strictest
+    }
+
+    /// How many of so many replicas have to tell which keys they hold, for a command about all keys
+    /// of a connection that asks for `wanted`: as many as a read of any of the keys needs.
+    public func replicasOfScan(_ wanted: ConsistencyOverride, among replicas: Int) -> Int {
+        func count(_ consistency: Consistency) -> Int {
+            let numbers = consistency.replaced(by: wanted).bounded(by: replicas)
+            return max(numbers.r, numbers.pr)
+        }
+        return keyspaces.all.reduce(count(settings)) {
+            max($0, count(settings.replaced(by: $1.quorums)))
+        }
     }
 
     /// On how many replicas each write is, whatever its key, that was acknowledged to a connection
     /// which asks for `wanted`.
     public func replicasOfWrites(_ wanted: ConsistencyOverride) -> Int {
         keyspaces.all.reduce(resolve(wanted).w) { count, keyspace in
-            let numbers = settings.replaced(by: keyspace.quorums, n: n).replaced(by: wanted, n: n)
-            return min(count, numbers.w)
+            min(count, settings.replaced(by: keyspace.quorums).replaced(by: wanted).w)
         }
     }
 
     /// The numbers for keys of no keyspace.
     public func resolve(_ wanted: ConsistencyOverride) -> Consistency {
-        settings.replaced(by: wanted, n: n)
+        settings.replaced(by: wanted)
     }
 }
 
 extension Consistency {
-    /// What `quorums` say in numbers where they say something.
-    func replaced(by quorums: Quorums) -> Consistency { replaced(by: quorums, n: 0) }
-
     /// What `wanted` asks for where that says something.
-    fileprivate func replaced(by wanted: ConsistencyOverride, n: Int) -> Consistency {
-        var result = replaced(by: wanted.quorums, n: n).resolved(under: n)
+    fileprivate func replaced(by wanted: ConsistencyOverride) -> Consistency {
+        var result = replaced(by: wanted.quorums)
         if let timeoutMs = wanted.timeoutMs { result.timeoutMs = UInt32(clamping: timeoutMs) }
         return result
-    }
-
-    fileprivate func replaced(by quorums: Quorums, n: Int) -> Consistency {
-        Consistency(
-            r: quorums.r?.count(of: n) ?? r, w: quorums.w?.count(of: n) ?? w,
-            pr: quorums.pr?.count(of: n) ?? pr, pw: quorums.pw?.count(of: n) ?? pw,
-            dw: quorums.dw?.count(of: n) ?? dw, timeoutMs: timeoutMs)
     }
 }

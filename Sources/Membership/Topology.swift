@@ -107,10 +107,6 @@ public struct Topology: Hashable, Sendable {
 
     public var partitioning: Partitioning { placement.partitioning }
 
-    /// What `QUORUM` and `ALL` are parts of: the former n until the last partition has given up the
-    /// replicas that a lower one does without.
-    public var quorumBase: Int { max(n, placement.replicaCount) }
-
     /// Partitions that the node holds, and others, too.
     public func partitions(sharedBy node: NodeNumber) -> [PartitionID] {
         partitioning.all.filter { partition in

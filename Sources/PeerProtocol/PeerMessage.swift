@@ -186,7 +186,8 @@ public struct HandoffRefusal: Sendable, Equatable {
     }
 }
 
-/// The numbers under which a forwarded command is to be coordinated.
+/// The numbers under which a forwarded command is to be coordinated. In the place of one may stand
+/// 0x81 for a majority of the replicas, or 0x82 for all.
 public struct PeerConsistency: Sendable, Equatable {
     public var r: UInt8
     public var w: UInt8

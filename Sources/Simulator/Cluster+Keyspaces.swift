@@ -14,19 +14,16 @@ extension Cluster {
     ) -> (consistency: Consistency, isUnderKeyspace: Bool) {
         let shard = sharding(of: index).shard(of: key.position)
         let topology = self[index].process?.shards[shard].topology
-        let (all, n) = (topology?.keyspaces.all ?? [], topology?.quorumBase ?? options.n)
+        let (all, n) = (topology?.keyspaces.all ?? [], topology?.n ?? options.n)
         let keyspace = all.filter { key.bytes.starts(with: $0.prefix) }
             .max { $0.prefix.count < $1.prefix.count }
-        func number(_ name: Quorums.Name, else setting: Int) -> Int {
+        var quorums = Quorums()
+        for name in Quorums.Name.allCases {
             let said = [wanted.quorums[name], keyspace?.quorums[name]]
-            return said.lazy.compactMap { $0?.count(of: n) }.first ?? setting
+            quorums[name] = said.compactMap(\.self).first { $0 != .default }
         }
-        let settings = options.consistency
-        let consistency = Consistency(
-            r: number(.r, else: settings.r), w: number(.w, else: settings.w),
-            pr: number(.pr, else: settings.pr), pw: number(.pw, else: settings.pw),
-            dw: number(.dw, else: settings.dw),
-            timeoutMs: wanted.timeoutMs.map { UInt32($0) } ?? settings.timeoutMs)
+        var consistency = options.consistency.replaced(by: quorums).among(n)
+        if let timeoutMs = wanted.timeoutMs { consistency.timeoutMs = UInt32(timeoutMs) }
         return (consistency, keyspace != nil)
     }
 }

@@ -40,8 +40,8 @@ struct Scans {
                 inNs: Self.standingPauseNs)
         }
         let round = ScanRound(
-            scan, replicas: shard.rules.replicasOfScan(wanted), own: cluster[place.node].number,
-            shard.topology.placement
+            scan, replicas: { shard.rules.replicasOfScan(wanted, among: $0) },
+            own: cluster[place.node].number, shard.topology.placement
         ) { shard.plane.canReach($0) }
         ScanTask(round, wanted, cluster, place, done: done).begin()
     }

@@ -53,6 +53,7 @@ import Testing
             ("{", "the body must have \"directory\", a path"),
             ("{}", "the body must have \"directory\", a path"),
             (#"{"directory": "b"}"#, "'b' is no absolute path"),
+            (#"{"directory": "/b\u0000k"}"#, "a path has no zero bytes"),
             (#"{"directory": "/b", "keep": 0}"#, "\"keep\" is 1 or more"),
             (
                 #"{"directory": "/b", "name": "../x"}"#,

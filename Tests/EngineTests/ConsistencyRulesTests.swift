@@ -33,6 +33,21 @@ import Testing
         return try ConsistencyOverride(arguments: words, before: before)
     }
 
+    @Test func `scans and transactions count among the replicas that there are`() throws {
+        let quorum = try wanted("R QUORUM W QUORUM")
+        let settled = ConsistencyRules(settings: Self.settings, topology: Self.topology)
+        #expect((1...5).map { settled.replicasOfScan(quorum, among: $0) } == [1, 2, 2, 3, 3])
+        #expect(settled.strictest(quorum, of: [[]]).w == .number(2))
+        let joiner = MemberDescription(
+            id: UniqueID(high: 1, low: 3),
+            addresses: MemberAddresses(peer: "i:1", client: "i:2", admin: "i:3"), zone: "",
+            weight: 100)
+        let moving = ConsistencyRules(
+            settings: Self.settings,
+            topology: try Self.topology.applying(.join(joiner), clusterIsEmpty: false))
+        #expect(moving.strictest(quorum, of: [[1], [2]]).w == .quorum)
+    }
+
     private func resolve(
         _ key: String, connection: String = "", command: String = ""
     ) throws -> Consistency {

@@ -93,10 +93,27 @@ import Testing
         #expect(isHeld(by: 3, cluster))
     }
 
-    @Test func `quorums that were resolved under a smaller n still meet`() {
-        let old = Consistency(r: 2, w: 2, pw: 2, timeoutMs: 1).resolved(under: 3)
-        #expect(old.bounded(by: 3) == old)
-        #expect(old.bounded(by: 5) == Consistency(r: 4, w: 4, pw: 4, timeoutMs: 1))
-        #expect(old.raised(to: 5).bounded(by: 5) == old.bounded(by: 5))
+    /// Partitions of the one that is away stand still, with three replicas, four, or on their way.
+    @Test(arguments: [(3, 4), (4, 3)])
+    func `one member may be away while n changes`(from: Int, to: Int) throws {
+        var options = Cluster.Options()
+        (options.nodes, options.n, options.comparesTrees) = (4, from, true)
+        var words = Quorums()
+        (words.r, words.w) = (.quorum, .quorum)
+        options.consistency = options.consistency.replaced(by: words)
+        let cluster = try Cluster(options)
+        for key in keys { cluster.submit("SET \(key) v", at: 1) }
+        cluster.wait(ms: 500)
+        cluster.crash(4, losesPower: false)
+        cluster.wait(ms: 3000)
+        cluster.governance.propose(.replicate(n: to), at: 1)
+        try #require(
+            wait(cluster) { cluster[2].process?.shards[0].topology.transfers.isEmpty == false })
+        cluster.wait(ms: 1000)
+        let numbers = keys.flatMap { key in
+            ["GET \(key)", "INCR c\(key)", "DEL \(key)"].map { cluster.submit($0, at: 2) }
+        }
+        cluster.wait(ms: 1000)
+        #expect(numbers.allSatisfy { cluster.clients[$0].reply?.isError == false })
     }
 }

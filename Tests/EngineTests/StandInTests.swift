@@ -89,7 +89,7 @@ import Testing
         replica.receive(
             .forward(
                 id: 5,
-                consistency: Consistency(r: 2, w: 2, timeoutMs: 1000).forPeer(timeoutMs: 1000),
+                consistency: PeerConsistency(r: 2, w: 2, pr: 0, pw: 0, dw: 0, timeoutMs: 1000),
                 arguments: [Array("GET".utf8), Array(one.utf8)]))
         replica.loadHints()
         // Two primaries, both of whom are waited for: a write may have reached just one of them.

@@ -42,15 +42,12 @@ import Testing
     }
 
     @Test(arguments: [1, 2, 4, 5])
-    func `quorums count by the greater n until all partitions have the new one`(n: Int) throws {
+    func `all partitions come to another n`(n: Int) throws {
         var walk = Walk(try cluster(5))
         try walk.stage(.replicate(n: n))
         try walk.steer(.commit)
-        while walk.topology.isMoving {
-            #expect(walk.topology.quorumBase == max(3, n))
-            try walk.take(try #require(walk.next()))
-        }
-        #expect(walk.topology.quorumBase == n && rows(walk.topology) == [n])
+        try walk.settle()
+        #expect(walk.topology.n == n && rows(walk.topology) == [n])
     }
 
     @Test(arguments: [2, 5])

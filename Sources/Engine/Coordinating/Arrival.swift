@@ -47,7 +47,8 @@ extension Scope {
         guard request.operation.readsReplicas else { return false }
         if settings.bug != .none, settings.bug.passesOver(request.operation) { return false }
         guard replicas.isHeldHere else { return true }
-        return replicas.primaries > 1 && max(request.consistency.r, request.consistency.pr) > 1
+        let consistency = request.consistency.among(replicas.primaries)
+        return replicas.primaries > 1 && max(consistency.r, consistency.pr) > 1
     }
 }
 

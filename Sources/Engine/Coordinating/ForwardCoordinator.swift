@@ -157,9 +157,9 @@ struct ForwardCoordinator: Sendable {
         let nowNs = scope.now.monotonicNs
         let arrival = flight.arrival
         let isRead = arrival.request.operation.kind == .read
+        let replicas = scope.routing.replicas(of: arrival.request.key)
         var consistency = arrival.request.consistency
-            .raised(to: scope.routing.replicaCount)
-            .forPeer(timeoutMs: scope.patienceMs(until: arrival.deadlineNs))
+            .forPeer(replicas, timeoutMs: scope.patienceMs(until: arrival.deadlineNs))
         var endsNs = nowNs
         // Reads, too: one that came twice would show what was written behind it.
         lastSequence += 1
@@ -179,7 +179,6 @@ struct ForwardCoordinator: Sendable {
         let message = PeerMessage.forward(
             id: flight.wasLate ? id | ForwardFlight.secondTry : id, consistency: consistency,
             arguments: arrival.request.arguments)
-        let replicas = scope.routing.replicas(of: arrival.request.key)
         scope.send(message, to: node, about: replicas)
         let lateNs = nowNs + paces.noteAsked(node, nowNs: nowNs)
         guard isRead, isFirst else { return awaitDeadline(of: id, &scope) }

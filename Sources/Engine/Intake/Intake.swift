@@ -205,7 +205,7 @@ struct Intake: Sendable {
             guard !isLeaving else { return scope.refuse(id, .leaving, link) }
             var request = Request(
                 origin: origin, key: key, operation: keyRequest.operation,
-                consistency: Consistency(consistency))
+                consistency: Consistency(consistency, n: scope.routing.replicaCount))
             request.beginByNs = consistency.beginByNs
             if request.beginByNs < .max { latestBeginNs = max(latestBeginNs, request.beginByNs) }
             admit(request, &keeper, &scope)

@@ -43,15 +43,15 @@ public struct ScanRound: Sendable {
     private var looksUnderWay = 0
     private var isOver = false
 
-    /// - Parameter replicas: how many have to show the page.
+    /// - Parameter replicas: how many of so many have to show the page.
     public init(
-        _ scan: KeyScan, replicas: Int, own: NodeNumber, _ table: PlacementTable,
+        _ scan: KeyScan, replicas: (Int) -> Int, own: NodeNumber, _ table: PlacementTable,
         canReach: (NodeNumber) -> Bool
     ) {
         let all = table.replicas(
             of: table.partitioning.partition(of: scan.positions.lowerBound))
         let nodes = all.filter { $0 == own } + all.filter { $0 != own && canReach($0) }
-        self.init(scan, needed: min(replicas, all.count), of: nodes, own: own)
+        self.init(scan, needed: replicas(all.count), of: nodes, own: own)
     }
 
     /// - Parameter nodes: whom to ask, in this order.

@@ -139,24 +139,29 @@ final class Reachability: Sendable {
 }
 
 extension Reachability.State {
-    /// How many replicas requests need, reads or writes.
+    /// How many of so many replicas requests need, reads or writes.
+    func quorumNeeded(_ configuration: Configuration, of replicas: Int) -> Int {
+        let quorums = configuration.consistency(n: replicas).bounded(by: replicas)
+        return max(quorums.r, quorums.w, quorums.pr, quorums.pw)
+    }
+
+    /// How many replicas requests need where there are fewest.
     func quorumNeeded(_ configuration: Configuration) -> Int {
-        let quorums = configuration.consistency(n: topology.quorumBase)
-        let most = max(quorums.r, quorums.w, quorums.pr, quorums.pw)
-        // Where replicas are still to come, those that are there suffice.
         let fewest = topology.partitioning.all.lazy.map {
             self.topology.placement.replicas(of: $0).count
         }.min()
-        return min(most, fewest ?? 1)
+        return quorumNeeded(configuration, of: fewest ?? 1)
     }
 
     /// Partitions of which too few replicas can be reached for a read or a write.
     func unavailablePartitions(_ configuration: Configuration, own: NodeNumber) -> Int {
-        let needed = quorumNeeded(configuration)
+        let needed = (0...topology.placement.replicaCount).map {
+            quorumNeeded(configuration, of: $0)
+        }
         let present = reachable
         return topology.partitioning.all.count { partition in
             let replicas = topology.placement.replicas(of: partition)
-            return replicas.count { $0 == own || present.contains($0) } < needed
+            return replicas.count { $0 == own || present.contains($0) } < needed[replicas.count]
         }
     }
 }

@@ -8,14 +8,15 @@ internal import Settings
 extension Configuration {
     /// What requests run under in a cluster with `n` replicas where nobody says anything else.
     func consistency(n: Int) -> Consistency {
-        let majority = n / 2 + 1
-        return Consistency(
-            r: r.count(of: n) ?? majority, w: w.count(of: n) ?? majority, pr: pr, pw: pw, dw: dw,
-            timeoutMs: UInt32(clamping: requestTimeoutMs))
+        var words = Quorums()
+        (words.r, words.w) = (r == .default ? .quorum : r, w == .default ? .quorum : w)
+        let timeoutMs = UInt32(clamping: requestTimeoutMs)
+        return Consistency(r: 0, w: 0, pr: pr, pw: pw, dw: dw, timeoutMs: timeoutMs)
+            .replaced(by: words).among(n)
     }
 
     func rules(_ topology: Topology) -> ConsistencyRules {
-        ConsistencyRules(settings: consistency(n: topology.quorumBase), topology: topology)
+        ConsistencyRules(settings: consistency(n: topology.n), topology: topology)
     }
 
     /// What an operator of this node may not have meant: settings that promise less than most

@@ -18,7 +18,7 @@ extension InfoReport {
         case .every(let ms): sync = "\(ms)"
         }
         let counters = total.engine
-        let quorums = configuration.consistency(n: topology.quorumBase)
+        let quorums = configuration.consistency(n: topology.n)
         return [
             ("node_id", services.nodeID.description),
             ("node_number", "\(shard.number)"),

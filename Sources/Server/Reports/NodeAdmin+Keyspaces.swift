@@ -13,7 +13,7 @@ extension NodeAdmin {
         return KeyspaceReport(
             epoch: topology.epoch, n: topology.n,
             settings: QuorumReport(
-                services.configuration.current.consistency(n: topology.quorumBase)),
+                services.configuration.current.consistency(n: topology.n)),
             keyspaces: topology.keyspaces.all)
     }
 

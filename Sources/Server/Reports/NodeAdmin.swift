@@ -42,7 +42,7 @@ final class NodeAdmin: AdminBackend {
         let nowNs = SystemClock.monotonicNs()
         let total = ShardFigures.sum(readings.map(\.figures))
         let partitions = topology.partitioning.count
-        let quorums = configuration.consistency(n: topology.quorumBase)
+        let quorums = configuration.consistency(n: topology.n)
         return StatusReport(
             clusterID: topology.clusterID.description, number: Int(number.rawValue),
             id: services.nodeID.description,
@@ -173,7 +173,7 @@ final class NodeAdmin: AdminBackend {
                     object: KeyReport.Replica.Object(hint.object, nowMs: services.clock.nowMs()))
             },
             keyspace: state.topology.keyspaces.keyspace(of: key.bytes)?.prefix,
-            quorums: QuorumReport(consistency.bounded(by: placement.replicaCount)))
+            quorums: QuorumReport(consistency.bounded(by: placement.replicas(of: partition).count)))
     }
 
     /// Asks the shard of the key, which asks all replicas.

@@ -51,7 +51,7 @@ final class KeyReader {
             }
         }
         let round = ScanRound(
-            scan, replicas: host.rules.replicasOfScan(wanted), own: host.number,
+            scan, replicas: { host.rules.replicasOfScan(wanted, among: $0) }, own: host.number,
             host.topology.placement
         ) { host.canReach($0) }
         ScanTask(round, wanted, self, host, done: done).begin()

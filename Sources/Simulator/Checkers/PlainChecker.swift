@@ -93,7 +93,13 @@ final class PlainChecker: Checker {
     private static func record(
         of operation: History.Operation, _ replicas: ClosedRange<Int>, _ scene: Scene
     ) -> CommandRecord {
-        let numbers = operation.consistency.bounded(by: replicas.lowerBound)
+        // Majorities meet, whichever numbers of replicas they are of.
+        let asked = operation.consistency.among(replicas.upperBound)
+        var numbers = asked.bounded(by: replicas.lowerBound)
+        if asked.r > asked.among(0).r, asked.w > asked.among(0).w {
+            numbers = Consistency(
+                r: asked.r, w: asked.w, pr: numbers.pr, pw: numbers.pw, timeoutMs: 0)
+        }
         let request = scene.cluster.clients[operation.number]
         let outcome: CommandRecord.Outcome =
             request.reply.map { CommandRecord.Outcome(CommandRecord.Answer($0)) } ?? .unknown

@@ -1,5 +1,6 @@
 internal import Engine
 internal import Essentials
+internal import Placement
 
 /// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
 struct Plan {
@@ -82,6 +83,12 @@ struct Plan {
             consistency = Consistency(
                 r: majority, w: majority, pr: majority, pw: majority, timeoutMs: timeoutMs)
         default: consistency = Consistency(r: majority, w: majority, timeoutMs: timeoutMs)
+        }
+        if consistency.r == majority, consistency.w == majority {
+            // As servers have them: they follow the number of replicas.
+            var words = Quorums()
+            (words.r, words.w) = (.quorum, .quorum)
+            consistency = consistency.replaced(by: words).among(replicas)
         }
         if mistake.needs.contains(.patience) { consistency.timeoutMs = 1200 }
         options.consistency = consistency

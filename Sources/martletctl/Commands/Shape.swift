@@ -21,9 +21,9 @@ extension Command {
         It returns once that is planned: 'martletctl transfers --watch' shows how far it is, and
         'martletctl abort' takes it back.
 
-        Until the plan is over, QUORUM and ALL count by the greater of the former n and N. Where
-        r and w are set as numbers, raise them before, so that they add up to more than N. The
-        setting 'n' is for new clusters only.
+        QUORUM and ALL follow, partition by partition. Where r and w are set as numbers, in
+        settings or keyspaces, raise them before, so that they add up to more than N. The setting
+        'n' changes no running cluster, but bounds a node's own 'r' and 'w': set it to N, too.
         """)
 
     private static func shape(

@@ -223,18 +223,8 @@ struct TransactionCommands: CommandHandler {
     /// The numbers that a queued command runs under: the greatest of its keys'.
     private func quorums(_ command: QueuedTransaction.Command) -> Quorums {
         let wanted = command.consistency.map { consistency.overridden(by: $0) } ?? consistency
-        var numbers = Quorums()
         // Without keyspaces they are the same for every key.
-        for key in desk.hasKeyspaces ? CommandTable.keys(in: command.words) : [[]] {
-            let resolved = desk.rules.resolve(wanted, for: key)
-            let found = [
-                (Quorums.Name.r, resolved.r), (.w, resolved.w), (.pr, resolved.pr),
-                (.pw, resolved.pw), (.dw, resolved.dw),
-            ]
-            for (name, number) in found {
-                numbers[name] = .number(max(number, numbers[name]?.count(of: 0) ?? 0))
-            }
-        }
-        return numbers
+        let keys = desk.hasKeyspaces ? CommandTable.keys(in: command.words) : [[]]
+        return desk.rules.strictest(wanted, of: keys)
     }
 }
