@@ -28,8 +28,6 @@ final class Scene {
     let cluster: Cluster
     var history = History()
     var damage = Damage()
-    /// The member that never comes back, with its disk.
-    var lostNode: Int?
     var fallbacks = FallbackUses()
     /// Those that have coordinated.
     var standIns = FallbackUses()

@@ -44,11 +44,6 @@ final class DurabilityChecker: Checker {
         let counts = scene.cluster.reigns.replicaCounts(
             of: operation.key, sinceNs: operation.startedNs)
         let required = operation.consistency.bounded(by: counts.lowerBound)
-        // Keyspaces and clients may be content with one copy, whatever the nodes' w is.
-        if required.w == 1, let lost = scene.lostNode, let value = operation.value {
-            let dots = scene.cluster.ledger.dots(of: value, operation.key)
-            if dots.contains(where: { $0.actor.node == scene.cluster[lost].number }) { return true }
-        }
         func lost(durableOnly: Bool) -> Int {
             scene.damage.nodeCount(
                 operation.key, sinceNs: operation.startedNs, durableOnly: durableOnly)

@@ -37,6 +37,9 @@ final class Reshaping {
     /// Whether admins set other n in this run. Nobody is lost for good then: it might be the only
     /// replica.
     private let changesN: Bool
+    /// Whether disks lose records, or votes, in this run. Nobody is lost for good then either: two
+    /// copies of a write would be gone, or half of the voters.
+    private let losesDisks: Bool
     /// The node that has asked to be let in.
     private var newcomer: Int?
     /// Members that are to go.
@@ -46,13 +49,14 @@ final class Reshaping {
     private var askAgainNs: UInt64 = 0
     private(set) var made = Tally()
 
-    init(_ scene: Scene, _ random: inout SeededRandom) {
+    init(_ scene: Scene, _ plan: Plan, _ random: inout SeededRandom) {
         self.scene = scene
         cluster = scene.cluster
         self.random = SeededRandom(seed: random.next())
         joinsLeft = Int.random(in: 1...3, using: &self.random)
         leavesLeft = min(cluster.options.nodes - 1, Int.random(in: 0...2, using: &self.random))
         changesN = self.random.oneIn(3)
+        losesDisks = plan.faults.contains { [.corruption, .diskPutBack, .wipedNode].contains($0) }
     }
 
     func step() {
@@ -81,10 +85,9 @@ final class Reshaping {
             askAgain()
         case .lose where lost == nil && mayLose:
             guard let member = drawRunning(), !leavers.contains(member) else { return }
-            (lost, scene.lostNode) = (member, member)
+            lost = member
             made.add(Wish.lose.rawValue)
-            cluster.crash(member, losesPower: false)
-            cluster[member].isRetired = true
+            cluster.lose(member)
         case .weigh:
             guard let member = drawRunning() else { return }
             let weight = Int.random(in: 50...200, using: &random)
@@ -129,7 +132,7 @@ final class Reshaping {
     private var mayLose: Bool {
         let options = cluster.options
         return options.acknowledgesDurable && options.consistency.w > 1 && !changesN
-            && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
+            && !losesDisks && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
             && cluster.members.count > 3
     }
 

@@ -53,7 +53,7 @@ final class Simulation {
         keyspaces = KeyspaceAdmins(scene, plan.keyspaces)
         pipelines = plan.pipelines.map { [scene] in Pipelines(scene, $0, &random) }
         scanner = Scanner(scene, &random)
-        reshaping = plan.movesPartitions ? Reshaping(scene, &random) : nil
+        reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
         if let storm = plan.storm {
             self.storm = Storm(scene, plan, storm, &random)
         } else {
