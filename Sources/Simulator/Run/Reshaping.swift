@@ -77,9 +77,10 @@ final class Reshaping {
             let staying = cluster.members.map(\.index).filter {
                 !leavers.contains($0) && $0 <= cluster.options.nodes
             }
-            guard staying.count > 1, let leaver = staying.randomElement(using: &random) else {
-                return
-            }
+            // Not down to one where the only copy may be one that a disk has damaged.
+            guard staying.count > (losesDisks ? 2 : 1),
+                let leaver = staying.randomElement(using: &random)
+            else { return }
             leavers.append(leaver)
             made.add(Wish.leave.rawValue)
             askAgain()
