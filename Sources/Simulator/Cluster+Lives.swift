@@ -142,17 +142,6 @@ extension Cluster {
         putBack(index, to: empty)
     }
 
-    /// A node ends, and never comes back. What nobody else has is lost with it.
-    func lose(_ index: Int) {
-        crash(index, losesPower: false)
-        self[index].isRetired = true
-        let disk = self[index].disk
-        for key in disk.keys
-        where !members.contains(where: { $0.disk.records[key] == disk.records[key] }) {
-            observer?(.damaged(node: index, key, .putBack))
-        }
-    }
-
     /// One step of a process's work is about to be made; false if the process has ended instead.
     func step(_ index: Int) -> Bool {
         guard self[index].isRunning else { return false }

@@ -2,6 +2,7 @@ internal import Engine
 internal import Essentials
 internal import Membership
 internal import Placement
+internal import Records
 
 /// Members that join, leave and change their weights while clients write and everything else goes
 /// wrong.
@@ -88,7 +89,7 @@ final class Reshaping {
             guard let member = drawRunning(), !leavers.contains(member) else { return }
             lost = member
             made.add(Wish.lose.rawValue)
-            cluster.lose(member)
+            lose(member)
         case .weigh:
             guard let member = drawRunning() else { return }
             let weight = Int.random(in: 50...200, using: &random)
@@ -107,6 +108,19 @@ final class Reshaping {
         case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
             if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
+        }
+    }
+
+    /// The member ends, and never comes back. What nobody else has is lost with it, and its hints.
+    private func lose(_ member: Int) {
+        cluster.crash(member, losesPower: false)
+        cluster[member].isRetired = true
+        let disk = cluster[member].disk
+        let alone = disk.keys.filter { key in
+            !cluster.members.contains { $0.disk.records[key] == disk.records[key] }
+        }
+        for key in alone + disk.hintsThatDiffer(from: Disk()) {
+            cluster.observer?(.damaged(node: member, key, .putBack))
         }
     }
 
