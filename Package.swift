@@ -94,7 +94,7 @@ let package = Package(
         shared("RESP", ["Essentials"]),
         library("PeerProtocol", ["Essentials", "Hashing"]),
         library("Objects", ["Causality", "Essentials", "Hashing"]),
-        library("Records", ["Essentials", "Placement"]),
+        library("Records", ["Essentials", "Hashing", "Placement"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
         library("Consensus", ["Essentials"]),
@@ -103,7 +103,7 @@ let package = Package(
             [
                 "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
             ]),
-        library("Membership", ["Essentials", "Placement"]),
+        library("Membership", ["Essentials", "Hashing", "Placement"]),
         library("Replication"),
         // Layer 3: pure.
         library(

@@ -16,8 +16,11 @@ public protocol AdminBackend: Sendable {
     /// Has replicas compare what they hold now.
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport
     func keyspaces() throws(AdminError) -> KeyspaceReport
-    /// Makes the keyspace, or changes what is named of it, and returns once that is made.
-    func setKeyspace(prefix: [UInt8], _ quorums: Quorums) throws(AdminError) -> KeyspaceReport
+    /// Makes the keyspace, or changes what is named of it, and returns once that is made. Keys
+    /// get another n by a plan, afterwards.
+    func setKeyspace(
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
+    ) throws(AdminError) -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
     /// What it would mean to go on without these members, named by numbers or ids.
     func planRemoval(_ removal: Removal, of words: [String]) throws(AdminError) -> RemovalReport

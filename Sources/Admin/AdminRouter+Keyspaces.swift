@@ -1,6 +1,7 @@
 internal import Commands
 internal import Essentials
 internal import Logging
+internal import Membership
 internal import Placement
 
 extension AdminRouter {
@@ -17,14 +18,18 @@ extension AdminRouter {
             log.info("keyspace unset", ["prefix": prefixText])
             return .json(report.json)
         }
-        let quorums = try quorums(in: request.body)
-        let report = try backend.setKeyspace(prefix: prefix, quorums)
+        let (quorums, n) = try policy(in: request.body)
+        let report = try backend.setKeyspace(prefix: prefix, quorums, n: n)
         log.info("keyspace set", ["prefix": prefixText, "quorums": .describing(quorums)])
+        if let n {
+            let text = n.number.map(String.init) ?? "DEFAULT"
+            log.info("keyspace gets another n", ["prefix": prefixText, "n": .text(text)])
+        }
         return .json(report.json)
     }
 
-    /// Reads `{"r": 1, "w": "QUORUM"}`.
-    private func quorums(in body: [UInt8]) throws(AdminError) -> Quorums {
+    /// Reads `{"n": 2, "r": 1, "w": "QUORUM"}`.
+    private func policy(in body: [UInt8]) throws(AdminError) -> (Quorums, Keyspace.Replicas?) {
         let members: [JSON.Member]
         do throws(JSON.ParsingError) {
             members = try JSON(parsing: body).members
@@ -32,19 +37,33 @@ extension AdminRouter {
             throw .refused("the body is no JSON: \(error)")
         }
         guard !members.isEmpty else {
-            throw .refused("say what to set: r, w, pr, pw or dw")
+            throw .refused("say what to set: n, r, w, pr, pw or dw")
         }
         var quorums = Quorums()
+        var n: Keyspace.Replicas?
         for member in members {
-            guard let name = Quorums.Name.allCases.first(where: { $0.text == member.name }) else {
-                throw .refused("a keyspace has r, w, pr, pw and dw, but no '\(member.name)'")
-            }
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
+            guard member.name != "n" else {
+                n = try replicas(text)
+                continue
+            }
+            guard let name = Quorums.Name.allCases.first(where: { $0.text == member.name }) else {
+                throw .refused("a keyspace has n, r, w, pr, pw and dw, but no '\(member.name)'")
+            }
             guard let quorum = Quorum(Array(text.utf8)) else {
                 throw .refused("'\(member.name)': \(Quorum.expectation)")
             }
             quorums[name] = quorum
         }
-        return quorums
+        return (quorums, n)
+    }
+
+    private func replicas(_ text: String) throws(AdminError) -> Keyspace.Replicas {
+        if text.uppercased() == "DEFAULT" { return .default }
+        let range = Topology.replicasRange
+        guard let n = Int(text), range.contains(n) else {
+            throw .refused("'n' is \(range.lowerBound) to \(range.upperBound), or DEFAULT")
+        }
+        return .number(n)
     }
 }

@@ -12,8 +12,15 @@ public struct KeyspaceReport: Sendable {
     public var settings: QuorumReport
     /// Ascending by prefix.
     public var keyspaces: [Keyspace]
+    /// What the settings come to for keys with another n; nil: the same.
+    public var settingsByN: (@Sendable (Int) -> QuorumReport)?
+    /// Whether there is a plan: keys may not have their n yet.
+    public var isMoving: Bool
 
-    public init(epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace]) {
+    public init(
+        epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
+    ) {
+        self.isMoving = isMoving
         self.epoch = epoch
         self.n = n
         self.settings = settings
@@ -23,10 +30,12 @@ public struct KeyspaceReport: Sendable {
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt"},
-    ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "doubt"}]}
+    ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt"}],
+    ///      "moving"}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
+    /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it yet.
     /// `doubt` says what reads may miss, or is null.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
@@ -35,6 +44,7 @@ public struct KeyspaceReport: Sendable {
             "n": .integer(n),
             "settings": .object(settings.json.members + [doubt]),
             "keyspaces": .array(keyspaces.map { row($0) }),
+            "moving": .bool(isMoving),
         ]
     }
 
@@ -46,7 +56,9 @@ public struct KeyspaceReport: Sendable {
         for name in Quorums.Name.allCases {
             members.append(JSON.Member(name.text, Self.json(keyspace.quorums[name])))
         }
-        var numbers = settings
+        members.append(JSON.Member("n", keyspace.n.map(JSON.integer) ?? .null))
+        let n = keyspace.n ?? n
+        var numbers = settingsByN?(n) ?? settings
         numbers.r = keyspace.quorums.r?.count(of: n) ?? numbers.r
         numbers.w = keyspace.quorums.w?.count(of: n) ?? numbers.w
         members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))

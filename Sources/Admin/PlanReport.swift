@@ -25,6 +25,7 @@ public struct PlanReport: Sendable {
     private let measures: Measures
     private var changes: [String]
     private let left: Int
+    private let isTiered: Bool
     private let figures: PlacementFigures?
 
     /// Nil without a plan.
@@ -35,17 +36,29 @@ public struct PlanReport: Sendable {
         self.plan = plan
         self.measures = measures
         left = topology.movesLeft
+        isTiered = topology.isTiered || plan.formerKeyspaces != nil
         changes = topology.members.flatMap { member in
             Self.changes(of: member, plan).map { "node \(member.number) \($0)" }
         }
         if let former = plan.formerN { changes.append("n goes from \(former) to \(topology.n)") }
-        if goal.replicaCount < topology.n {
-            changes.append("keys will have \(goal.replicaCount) of their \(topology.n) replicas")
+        changes += plan.formerKeyspaces.map { Self.changes(since: $0, topology) } ?? []
+        if goal.replicaCount < topology.nMax {
+            changes.append("keys will have \(goal.replicaCount) of their \(topology.nMax) replicas")
         }
         let capacities = topology.capacities
         figures =
             judgesGoal && !capacities.isEmpty
             ? PlacementFigures(table: goal, members: capacities, previous: topology.placement) : nil
+    }
+
+    private static func changes(since former: Keyspaces, _ topology: Topology) -> [String] {
+        let removed = former.prefixes.filter { topology.keyspaces[$0] == nil }
+        return (topology.keyspaces.prefixes + removed).compactMap { prefix in
+            let before = former.policy(of: prefix)?.n ?? topology.plan?.formerN ?? topology.n
+            let after = topology.n(of: prefix)
+            let name = String(decoding: prefix, as: UTF8.self)
+            return before == after ? nil : "n of '\(name)' goes from \(before) to \(after)"
+        }
     }
 
     private static func changes(of member: Member, _ plan: MovePlan) -> [String] {
@@ -85,7 +98,8 @@ public struct PlanReport: Sendable {
         func bytes(_ vnodes: Double?) -> JSON {
             product(vnodes, measures.vnodeBytes.map { Double($0) })
         }
-        let least = figures?.movesMin
+        // Those of whole partitions are all that it knows of.
+        let least = isTiered ? nil : figures?.movesMin
         let busiest = figures?.nodes.map { Double($0.moves) }.max()
         return [
             "number": .exact(plan.number),

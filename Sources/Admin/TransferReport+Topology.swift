@@ -18,15 +18,16 @@ extension TransferReport {
                 nodes[index][keyPath: figure] += 1
             }
         }
+        let changes = topology.keyChanges
         for partition in topology.partitioning.all {
-            let moves = Moves(of: partition, in: topology)
+            let moves = Moves(of: partition, in: topology, changes(partition))
             count(moves.replicas, as: \.vnodes)
             count(moves.wanted, as: \.vnodesWanted)
             count(moves.getting, as: \.vnodesToGet)
             count(moves.giving, as: \.vnodesToGive)
         }
         let underWay = topology.transfers.map { transfer in
-            let missing = topology.holders(of: transfer.partition).filter { holder in
+            let missing = topology.parties(to: transfer).filter { holder in
                 holder != node && !reachable.contains(holder)
                     && topology.standing(of: holder) == .member
             }
@@ -48,13 +49,13 @@ private struct Moves {
     private(set) var getting: [NodeNumber]
     private(set) var giving: [NodeNumber]
 
-    init(of partition: PartitionID, in topology: Topology) {
-        let replicas = Array(topology.placement.replicas(of: partition))
-        let wanted = Array((topology.goal ?? topology.placement).replicas(of: partition))
-        self.replicas = replicas
-        self.wanted = wanted
-        getting = wanted.filter { !replicas.contains($0) }
-        giving = replicas.filter { !wanted.contains($0) }
+    init(
+        of partition: PartitionID, in topology: Topology,
+        _ changes: (getting: [NodeNumber], giving: [NodeNumber])
+    ) {
+        replicas = Array(topology.placement.replicas(of: partition))
+        wanted = Array((topology.goal ?? topology.placement).replicas(of: partition))
+        (getting, giving) = changes
         guard let transfer = topology.transfer(of: partition), transfer.stage != .withdrawn
         else { return }
         // The plan may have changed since it was begun. In the last stage the newcomer is among the

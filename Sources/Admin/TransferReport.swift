@@ -52,8 +52,8 @@ public struct TransferReport: Sendable {
     ///      "plan": `PlanReport`, or null}
     ///
     /// `left` counts the vnodes that some node has yet to get. `from` is null where a partition
-    /// gets one more replica, `to` where it gets one less. `stage` is `announced`, `filling`,
-    /// `serving` or `withdrawn`: see `Transfer.Stage`.
+    /// gets one more replica, `to` where it gets one less. `stage` is `seeding`, `announced`,
+    /// `filling`, `serving`, `withdrawn` or `dropping`: see `Transfer.Stage`.
     public var json: JSON {
         [
             "epoch": .exact(epoch),
@@ -96,6 +96,8 @@ extension TransferReport.Partition {
 extension Transfer.Stage {
     fileprivate var name: String {
         switch self {
+        case .seeding: "seeding"
+        case .dropping: "dropping"
         case .announced: "announced"
         case .filling: "filling"
         case .serving: "serving"

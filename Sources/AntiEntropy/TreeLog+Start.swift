@@ -2,6 +2,16 @@ internal import Essentials
 public import Placement
 public import Records
 
+/// The trees of all partitions, as a start has found them.
+public struct FoundTrees: Sendable, Equatable {
+    /// Of all keys that are stored, by partition.
+    public var whole: [SumTree]
+    /// Of only some keys, by the id of their share.
+    public var shared: [UInt64: [SumTree]] = [:]
+
+    public init(whole: [SumTree]) { self.whole = whole }
+}
+
 extension TreeLog {
     /// Sums up what the last run has left, in the order of its keys, and begins the log anew.
     ///
@@ -14,9 +24,27 @@ extension TreeLog {
     public static func begin(
         _ records: [Record]?, _ partitioning: Partitioning, loops: Int,
         scaleMax: Int = .max, holdsData: Bool
-    ) -> (trees: [SumTree], changes: [WriteBatch.Change]) {
-        var trees = Array(
-            repeating: SumTree(isKnown: !holdsData), count: partitioning.count)
+    ) -> (trees: FoundTrees, changes: [WriteBatch.Change]) {
+        var changes = [WriteBatch.Change.deleteRange(.trees, from: keysStart, to: keysEnd)]
+        func begin(share id: UInt64?) -> [SumTree] {
+            let own = records?.filter { share(in: $0.key) == id || $0.key == droppingKey }
+            let trees = sum(own, partitioning, isKnown: !holdsData)
+                .map { $0.coarsened(to: scaleMax) }
+            changes += log(of: trees, partitioning, loops: loops, share: id)
+            return trees
+        }
+        var found = FoundTrees(whole: begin(share: nil))
+        for id in Set(records?.compactMap { share(in: $0.key) } ?? []).sorted() {
+            found.shared[id] = begin(share: id)
+        }
+        return (found, changes)
+    }
+
+    /// - Parameter isKnown: whether a partition that no record speaks of is empty.
+    private static func sum(
+        _ records: [Record]?, _ partitioning: Partitioning, isKnown: Bool
+    ) -> [SumTree] {
+        var trees = Array(repeating: SumTree(isKnown: isKnown), count: partitioning.count)
         var isWhole = records != nil
         for record in records ?? [] {
             do throws(DecodingError) {
@@ -25,23 +53,25 @@ extension TreeLog {
                 isWhole = false
             }
         }
-        if !isWhole {
-            trees = trees.map { tree in
-                // Leaves can be counted again. How far was purged nobody could say.
-                var rest = SumTree(isKnown: false)
-                rest.cutMs = tree.cutMs
-                return rest
-            }
+        guard !isWhole else { return trees }
+        return trees.map { tree in
+            // Leaves can be counted again. How far was purged nobody could say.
+            var rest = SumTree(isKnown: false)
+            rest.cutMs = tree.cutMs
+            return rest
         }
-        for index in trees.indices where trees[index].scale > scaleMax {
-            trees[index] = trees[index].coarsened(to: scaleMax)
-        }
-        var changes = [WriteBatch.Change.deleteRange(.trees, from: keysStart, to: keysEnd)]
+    }
+
+    private static func log(
+        of trees: [SumTree], _ partitioning: Partitioning, loops: Int, share: UInt64?
+    ) -> [WriteBatch.Change] {
+        var changes: [WriteBatch.Change] = []
         var values = [[UInt8]](repeating: [], count: loops)
         var numbers = [UInt64](repeating: 0, count: loops)
         func write(_ loop: Int) {
             guard !values[loop].isEmpty else { return }
-            changes.append(.put(.trees, key: key(loop: loop, numbers[loop]), value: values[loop]))
+            let key = key(loop: loop, numbers[loop], share: share)
+            changes.append(.put(.trees, key: key, value: values[loop]))
             values[loop] = []
             numbers[loop] += 1
         }
@@ -51,13 +81,14 @@ extension TreeLog {
             if values[loop].count > recordSizeMax { write(loop) }
         }
         for loop in 0..<loops { write(loop) }
-        return (trees, changes)
+        return changes
     }
 
+    private static let droppingKey = key(loop: Int(UInt16.max), 0)
     private static let recordSizeMax = 64 << 10
 
     /// What a start writes where it drops all that partitions hold: it goes after what any loop has
-    /// written.
+    /// written, of all keys or of some.
     public static func dropping(
         _ partitions: [PartitionID], _ partitioning: Partitioning
     ) -> WriteBatch.Change {
@@ -65,6 +96,6 @@ extension TreeLog {
         for partition in partitions {
             append(SumTree(isKnown: true), of: partitioning.name(of: partition), to: &value)
         }
-        return .put(.trees, key: key(loop: Int(UInt16.max), 0), value: value)
+        return .put(.trees, key: droppingKey, value: value)
     }
 }

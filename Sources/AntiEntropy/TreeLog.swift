@@ -4,7 +4,8 @@ public import Placement
 // How trees are kept: records of a family of their own, written with the data that they are about.
 // On disk. Never reorder or reuse.
 //
-//     key    u16 the loop that wrote it, u64 a number that grows (big endian)
+//     key    u16 the loop that wrote it, u64 a number that grows (big endian); before both, for
+//            trees of only some keys, u16 0xFFFE and u64 the id of their share
 //     value  parts, each beginning with its kind:
 //       1 leaves  varint count; each u32 segment (little endian), counted over the whole ring,
 //                 u64 marks (little endian), varint keys, varint tombstones among them: what they
@@ -34,12 +35,26 @@ public enum TreeLog {
     private static let leavesKind: UInt8 = 4
     private static let treeKind: UInt8 = 5
 
-    public static func key(loop: Int, _ number: UInt64) -> [UInt8] {
+    private static let shareMark: UInt16 = 0xFFFE
+
+    /// - Parameter share: the id of the keys that the trees are of; nil for all.
+    public static func key(loop: Int, _ number: UInt64, share: UInt64? = nil) -> [UInt8] {
         var key: [UInt8] = []
-        key.reserveCapacity(10)
+        key.reserveCapacity(20)
+        if let share {
+            key.appendBigEndian(shareMark)
+            key.appendBigEndian(share)
+        }
         key.appendBigEndian(UInt16(loop))
         key.appendBigEndian(number)
         return key
+    }
+
+    /// What `key` was made with.
+    public static func share(in key: [UInt8]) -> UInt64? {
+        var reader = ByteReader(key)
+        guard (try? reader.readBigEndian(UInt16.self)) == shareMark else { return nil }
+        return try? reader.readBigEndian()
     }
 
     public static let keysStart: [UInt8] = []

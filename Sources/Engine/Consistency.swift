@@ -75,6 +75,9 @@ public struct Consistency: Sendable, Equatable {
         return quorums
     }
 
+    /// Whether r and w are both parts of the replicas, and no numbers.
+    package var followsReplicas: Bool { counts.r.code > Int8.max && counts.w.code > Int8.max }
+
     /// By what they come to.
     public static func == (left: Consistency, right: Consistency) -> Bool {
         (left.r, left.w, left.pr, left.pw, left.dw, left.timeoutMs)

@@ -1,4 +1,5 @@
 public import Commands
+internal import Essentials
 public import Membership
 public import Placement
 
@@ -20,8 +21,11 @@ public struct ConsistencyRules: Sendable {
     /// What the node's settings say.
     private let settings: Consistency
     private let keyspaces: Keyspaces
-    /// The most replicas that a partition has, or is to have.
-    private let replicasMax: Int
+    /// Of keys whose keyspace does not say.
+    private let n: Int
+    private let tiers: Tiers
+    /// The fewest replicas that a partition has, and the most that one has or is to have.
+    private let replicas: ClosedRange<Int>
     private let isMoving: Bool
     /// A mistake to make, for the simulator to find.
     package var bug = DeliberateBug.none
@@ -29,7 +33,11 @@ public struct ConsistencyRules: Sendable {
     public init(settings: Consistency, topology: Topology) {
         self.settings = settings.among(topology.n)
         keyspaces = topology.keyspaces
-        replicasMax = max(topology.n, topology.placement.replicaCount)
+        n = topology.n
+        tiers = topology.tiers
+        let table = topology.placement
+        let fewest = table.partitioning.all.lazy.map { table.replicas(of: $0).count }.min()
+        replicas = (fewest ?? 1)...max(topology.nMax, table.replicaCount)
         isMoving = topology.isMoving
     }
 
@@ -39,44 +47,67 @@ public struct ConsistencyRules: Sendable {
     /// The numbers for a request on a key, of which its command and its connection together ask
     /// for `wanted`.
     public func resolve(_ wanted: ConsistencyOverride, for key: [UInt8]) -> Consistency {
-        guard var quorums = keyspaces.quorums(of: key) else { return resolve(wanted) }
+        guard let policy = keyspaces.policy(of: key) else { return resolve(wanted) }
+        var quorums = policy.quorums
         if bug == .ignoresKeyspaceW { quorums.w = nil }
-        return settings.replaced(by: quorums).replaced(by: wanted)
+        return settings.replaced(by: quorums).replaced(by: wanted).among(policy.n ?? n)
     }
 
     /// What a command of a transaction runs under: the most that any of its keys asks for. In
-    /// numbers, unless partitions may differ in their replicas.
+    /// numbers, unless keys may differ in their replicas.
     public func strictest(_ wanted: ConsistencyOverride, of keys: [[UInt8]]) -> Quorums {
-        var strictest = Quorums()
+        var (words, numbers) = (Quorums(), Quorums())
         for key in keys {
             let quorums = resolve(wanted, for: key).quorums
+            let count = max(tiers.counts.count(of: key), keyspaces.policy(of: key)?.n ?? n)
             for name in Quorums.Name.allCases {
-                let (one, other) = (quorums[name], strictest[name] ?? quorums[name])
-                let most = max(
-                    one?.count(of: replicasMax) ?? 0, other?.count(of: replicasMax) ?? 0)
-                strictest[name] = isMoving && one == other ? one : .number(most)
+                let number = quorums[name]?.count(of: min(count, replicas.upperBound)) ?? 0
+                numbers[name] = .number(max(number, numbers[name]?.count(of: 0) ?? 0))
+                let isSame = words[name] ?? quorums[name] == quorums[name]
+                words[name] = isSame ? quorums[name] : numbers[name]
             }
         }
-        return strictest
+        return isMoving || tiers.divide(replicas.upperBound) ? words : numbers
     }
 
-    /// How many of so many replicas have to tell which keys they hold, for a command about all keys
-    /// of a connection that asks for `wanted`: as many as a read of any of the keys needs.
-    public func replicasOfScan(_ wanted: ConsistencyOverride, among replicas: Int) -> Int {
-        func count(_ consistency: Consistency) -> Int {
-            let numbers = consistency.replaced(by: wanted).bounded(by: replicas)
-            return max(numbers.r, numbers.pr)
+    /// Of the keys of a transaction, one whose replicas keep all of them. They are not asked for
+    /// where all keys have the same replicas: nil then.
+    public func narrowest(of keys: () -> [[UInt8]]) -> [UInt8]? {
+        guard tiers.divide(replicas.upperBound) else { return nil }
+        func count(_ key: [UInt8]) -> Int {
+            tiers.counts.count(of: key) + (tiers.next ?? tiers.counts).count(of: key)
         }
-        return keyspaces.all.reduce(count(settings)) {
-            max($0, count(settings.replaced(by: $1.quorums)))
+        return keys().min { count($0) < count($1) }
+    }
+
+    /// A key for each policy, and for each number of replicas, that keys may have.
+    private var samples: [[UInt8]] {
+        [[]] + keyspaces.prefixes + tiers.counts.prefixes + (tiers.next?.prefixes ?? [])
+    }
+
+    /// Who has to tell which keys of a partition it holds, for a command about all keys of a
+    /// connection that asks for `wanted`: as many as a read of any of the keys needs, among its
+    /// replicas. The fewest replicas come first.
+    public func quorumsOfScan(_ wanted: ConsistencyOverride, _ holding: Holding) -> [ScanQuorum] {
+        var needed = [Int](repeating: 0, count: holding.row.count + 1)
+        for key in samples {
+            let count = holding.replicas(of: key).primaries.count
+            let numbers = resolve(wanted, for: key).bounded(by: count)
+            needed[count] = max(needed[count], numbers.r, numbers.pr)
+        }
+        return needed.indices.filter { needed[$0] > 0 }.map {
+            ScanQuorum(needed: needed[$0], of: Array(holding.row.prefix($0)))
         }
     }
 
     /// On how many replicas each write is, whatever its key, that was acknowledged to a connection
     /// which asks for `wanted`.
     public func replicasOfWrites(_ wanted: ConsistencyOverride) -> Int {
-        keyspaces.all.reduce(resolve(wanted).w) { count, keyspace in
-            min(count, settings.replaced(by: keyspace.quorums).replaced(by: wanted).w)
+        samples.reduce(Int.max) { least, key in
+            let consistency = resolve(wanted, for: key)
+            guard isMoving else { return min(least, consistency.w) }
+            let count = min(tiers.counts.count(of: key), replicas.lowerBound)
+            return min(least, consistency.w, consistency.bounded(by: count).w)
         }
     }
 

@@ -1,8 +1,17 @@
 public import Placement
 
-/// A key prefix with a policy: what requests on its keys run under unless they, or their
-/// connections, ask for something else.
+/// A key prefix with a policy: how many replicas its keys have, and what requests on them run under
+/// unless they, or their connections, ask for something else.
 public struct Keyspace: Hashable, Sendable {
+    /// What an admin may say of its n.
+    public enum Replicas: Hashable, Sendable {
+        case number(Int)
+        /// The cluster's.
+        case `default`
+
+        public var number: Int? { if case .number(let n) = self { n } else { nil } }
+    }
+
     /// A prefix names what keys are used for, and is typed by people. The length fits one byte.
     public static let prefixSizeMax = 255
 
@@ -10,9 +19,12 @@ public struct Keyspace: Hashable, Sendable {
     public let prefix: [UInt8]
     /// Never `default`: what is nil is left to the settings of the node that is asked.
     public internal(set) var quorums: Quorums
+    /// Replicas that its keys have, or will when the plan is over; nil for as many as other keys.
+    public internal(set) var n: Int?
 
-    public init(prefix: [UInt8], quorums: Quorums = Quorums()) {
+    public init(prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil) {
         self.prefix = prefix
+        self.n = n
         self.quorums = Quorums()
         set(quorums)
     }
@@ -34,6 +46,11 @@ public struct Keyspace: Hashable, Sendable {
         guard (1...Self.prefixSizeMax).contains(prefix.count) else {
             return "a keyspace's prefix has 1 to \(Self.prefixSizeMax) bytes"
         }
+        let range = Topology.replicasRange
+        guard self.n.map(range.contains) ?? true else {
+            return "n is \(range.lowerBound) to \(range.upperBound)"
+        }
+        let n = self.n ?? n
         for name in Quorums.Name.allCases {
             guard case .number(let number) = quorums[name] else { continue }
             guard number > 0 || name.mayBeZero else { return "'\(name.text)' must be at least 1" }

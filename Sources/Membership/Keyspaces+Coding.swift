@@ -8,6 +8,7 @@ internal import Placement
 //     policy:     field count (varint), then fields, ascending by tag
 //     field:      tag (1), value
 //                 1 r, 2 w, 3 pr, 4 pw, 5 dw    a quorum's code (1): see Quorum.swift
+//                 6 n                           the number (1); in a change, 0 for the cluster's
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -18,7 +19,7 @@ extension Keyspaces {
         bytes.appendVarint(UInt64(count))
         for keyspace in all {
             bytes.appendSized(keyspace.prefix)
-            keyspace.quorums.encode(into: &bytes)
+            Policy(quorums: keyspace.quorums, n: keyspace.n.map { .number($0) }).encode(into: &bytes)
         }
     }
 
@@ -31,32 +32,48 @@ extension Keyspaces {
             guard all.last.map({ $0.prefix.lexicographicallyPrecedes(prefix) }) ?? true else {
                 throw .invalid("keyspaces not ascending")
             }
-            all.append(Keyspace(prefix: prefix, quorums: try Quorums(from: &reader)))
+            let policy = try Policy(from: &reader)
+            all.append(Keyspace(prefix: prefix, quorums: policy.quorums, n: policy.n?.number))
         }
         self.init(ascending: all)
     }
 }
 
-extension Quorums {
+/// What is said of a keyspace.
+struct Policy {
+    var quorums = Quorums()
+    var n: Keyspace.Replicas?
+}
+
+extension Policy {
+    private static let nTag: UInt8 = 6
+
     func encode(into bytes: inout [UInt8]) {
-        let fields = Name.allCases.filter { self[$0] != nil }
-        bytes.appendVarint(UInt64(fields.count))
+        let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }
+        bytes.appendVarint(UInt64(fields.count + (n == nil ? 0 : 1)))
         for name in fields {
-            guard let quorum = self[name] else { continue }
+            guard let quorum = quorums[name] else { continue }
             bytes.append(name.rawValue)
             bytes.append(quorum.code)
         }
+        if let n { bytes += [Self.nTag, UInt8(clamping: n.number ?? 0)] }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         var previous: UInt8 = 0
-        for _ in 0..<(try reader.readCount(max: Name.allCases.count)) {
+        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 1)) {
             let tag = try reader.readByte()
-            guard tag > previous, let name = Name(rawValue: tag) else { throw .invalid("policy") }
-            guard let quorum = Quorum(code: try reader.readByte()) else { throw .invalid("quorum") }
-            self[name] = quorum
+            guard tag > previous else { throw .invalid("policy") }
             previous = tag
+            guard let name = Quorums.Name(rawValue: tag) else {
+                guard tag == Self.nTag else { throw .invalid("policy") }
+                let number = Int(try reader.readByte())
+                n = number == 0 ? .default : .number(number)
+                continue
+            }
+            guard let quorum = Quorum(code: try reader.readByte()) else { throw .invalid("quorum") }
+            quorums[name] = quorum
         }
     }
 }

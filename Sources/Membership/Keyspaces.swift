@@ -1,4 +1,3 @@
-internal import Essentials
 public import Placement
 
 /// All keyspaces of a cluster. A key belongs to the one with the longest prefix that it begins
@@ -11,23 +10,18 @@ public struct Keyspaces: Hashable, Sendable {
     public static let countMax = 256
 
     public private(set) var all: [Keyspace]
-    /// By index into `all`: the index of the longest other prefix that this one begins with, or -1.
-    private var parents: [Int]
+    private var finder: PrefixIndex
 
-    public init() {
-        all = []
-        parents = []
-    }
+    public init() { self.init(ascending: []) }
 
     /// - Precondition: `all` is ascending by prefix, without equal ones.
     init(ascending all: [Keyspace]) {
-        invariant(
-            zip(all, all.dropFirst()).allSatisfy { $0.prefix.lexicographicallyPrecedes($1.prefix) },
-            "keyspaces out of order")
         self.all = all
-        parents = []
-        findParents()
+        finder = PrefixIndex(ascending: all.map(\.prefix))
     }
+
+    /// Ascending.
+    public var prefixes: [[UInt8]] { finder.prefixes }
 
     @inlinable public var isEmpty: Bool { all.isEmpty }
     public var count: Int { all.count }
@@ -39,41 +33,15 @@ public struct Keyspaces: Hashable, Sendable {
         return index < all.count && all[index].prefix == prefix ? all[index] : nil
     }
 
-    /// What the keyspace of `key` says of quorums; nil for a key of no keyspace. Part of each
-    /// request when there are keyspaces: it compares the key with a few prefixes and allocates
-    /// nothing.
-    public func quorums(of key: [UInt8]) -> Quorums? { index(of: key).map { all[$0].quorums } }
+    /// What the keyspace of `key` says of quorums; nil for a key of no keyspace.
+    public func quorums(of key: [UInt8]) -> Quorums? { policy(of: key)?.quorums }
 
-    public func keyspace(of key: [UInt8]) -> Keyspace? { index(of: key).map { all[$0] } }
-
-    /// Every prefix of the key stands at or before the last prefix that is not after the key, and
-    /// is that one or one that it begins with: whatever sorts between a prefix and the key begins
-    /// with the prefix, too.
-    private func index(of key: [UInt8]) -> Int? {
-        var low = 0
-        var high = all.count
-        while low < high {
-            let middle = (low + high) / 2
-            if key.lexicographicallyPrecedes(all[middle].prefix) {
-                high = middle
-            } else {
-                low = middle + 1
-            }
-        }
-        var index = low - 1
-        guard index >= 0 else { return nil }
-        let shared = Self.sharedSize(all[index].prefix, key)
-        while index >= 0, all[index].prefix.count > shared { index = parents[index] }
-        return index >= 0 ? index : nil
+    /// The same, and how many replicas it asks for. Allocates nothing.
+    public func policy(of key: [UInt8]) -> (quorums: Quorums, n: Int?)? {
+        finder.index(of: key).map { (all[$0].quorums, all[$0].n) }
     }
 
-    /// How many bytes both begin with.
-    private static func sharedSize(_ one: [UInt8], _ other: [UInt8]) -> Int {
-        let size = min(one.count, other.count)
-        var index = 0
-        while index < size, one[index] == other[index] { index += 1 }
-        return index
-    }
+    public func keyspace(of key: [UInt8]) -> Keyspace? { finder.index(of: key).map { all[$0] } }
 
     private func firstIndex(notBefore prefix: [UInt8]) -> Int {
         all.firstIndex { !$0.prefix.lexicographicallyPrecedes(prefix) } ?? all.count
@@ -81,33 +49,28 @@ public struct Keyspaces: Hashable, Sendable {
 
     // MARK: Changing
 
-    /// Makes the keyspace, or changes what `quorums` names of it.
-    mutating func set(_ prefix: [UInt8], _ quorums: Quorums) {
-        let index = firstIndex(notBefore: prefix)
-        if index < all.count, all[index].prefix == prefix {
-            all[index].set(quorums)
-        } else {
-            all.insert(Keyspace(prefix: prefix, quorums: quorums), at: index)
-            findParents()
+    /// Makes the keyspace, or changes what is named of it.
+    mutating func set(_ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil) {
+        var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
+        keyspace.set(quorums)
+        if let n { keyspace.n = n.number }
+        put(keyspace, at: prefix)
+    }
+
+    mutating func unset(_ prefix: [UInt8]) { put(nil, at: prefix) }
+
+    /// Makes those as they were by which keys had another n.
+    mutating func restoreReplicas(of former: Keyspaces) {
+        for prefix in (prefixes + former.prefixes).ascending
+        where policy(of: prefix)?.n != former.policy(of: prefix)?.n {
+            put(former[prefix], at: prefix)
         }
     }
 
-    mutating func unset(_ prefix: [UInt8]) {
+    private mutating func put(_ keyspace: Keyspace?, at prefix: [UInt8]) {
         all.removeAll { $0.prefix == prefix }
-        findParents()
-    }
-
-    private mutating func findParents() {
-        // What the prefix before begins with, and that one itself: nearest last.
-        var line: [Int] = []
-        parents = []
-        for (index, keyspace) in all.enumerated() {
-            while let last = line.last, !keyspace.prefix.starts(with: all[last].prefix) {
-                line.removeLast()
-            }
-            parents.append(line.last ?? -1)
-            line.append(index)
-        }
+        if let keyspace { all.insert(keyspace, at: firstIndex(notBefore: prefix)) }
+        self = Keyspaces(ascending: all)
     }
 
     /// The first thing that cannot be, in words; nil when nothing is wrong.

@@ -33,6 +33,8 @@ public struct MovePlan: Hashable, Sendable {
 
     /// What n was before it; nil where it is the same.
     public internal(set) var formerN: Int?
+    /// The keyspaces before the n of one was changed; nil where none was.
+    public internal(set) var formerKeyspaces: Keyspaces?
 
     public var isAborted: Bool { origin.isEmpty }
 }
@@ -40,18 +42,23 @@ public struct MovePlan: Hashable, Sendable {
 // The format of a plan. On disk and on the wire, in a topology and in a step to the next one. Never
 // reorder or reuse.
 //
-//     number (varint), state (1; 0x80 more where n changes, which earlier releases refuse)
+//     number (varint), state (1; 0x80 more where n changes, 0x40 where a keyspace's does: earlier
+//         releases refuse both)
 //     where n changes: the former one (1)
+//     where a keyspace's does: the former keyspaces (see Keyspaces+Coding.swift)
 //     moves (varint)
 //     origin: count (varint), then for each its number (2, big-endian), weight (varint), zone
 //         (varint size and UTF-8)
 
 extension MovePlan {
     private static let changesN: UInt8 = 0x80
+    private static let changesKeyspaces: UInt8 = 0x40
 
     func encode(into bytes: inout [UInt8]) {
         bytes.appendVarint(number)
-        bytes += formerN.map { [state.rawValue | Self.changesN, UInt8($0)] } ?? [state.rawValue]
+        let marks = state.rawValue | (formerKeyspaces == nil ? 0 : Self.changesKeyspaces)
+        bytes += formerN.map { [marks | Self.changesN, UInt8($0)] } ?? [marks]
+        formerKeyspaces?.encode(into: &bytes)
         bytes.appendVarint(UInt64(moves))
         bytes.appendVarint(UInt64(origin.count))
         for member in origin {
@@ -65,14 +72,17 @@ extension MovePlan {
         let number = try reader.readVarint()
         let marks = try reader.readByte()
         let formerN = marks & Self.changesN == 0 ? nil : Int(try reader.readByte())
-        guard let state = State(rawValue: marks & ~Self.changesN),
+        let keyspaces = marks & Self.changesKeyspaces == 0 ? nil : try Keyspaces(from: &reader)
+        guard let state = State(rawValue: marks & ~(Self.changesN | Self.changesKeyspaces)),
             (1...PlacementTable.replicasMax).contains(formerN ?? 1)
         else { throw .invalid("plan") }
         let moves = try reader.readVarint()
-        guard moves <= Partitioning.countMax * PlacementTable.replicasMax else {
+        guard moves <= 2 * Partitioning.countMax * PlacementTable.replicasMax else {
             throw .invalid("moves")
         }
-        self.init(number: number, state: state, moves: Int(moves), origin: [], formerN: formerN)
+        self.init(
+            number: number, state: state, moves: Int(moves), origin: [], formerN: formerN,
+            formerKeyspaces: keyspaces)
         for _ in 0..<(try reader.readCount(max: Topology.membersMax)) {
             let node = NodeNumber(rawValue: try reader.readBigEndian())
             let weight = Int(clamping: try reader.readVarint())

@@ -46,10 +46,7 @@ extension Topology {
         case .split(let partitions): try next.split(into: partitions)
         case .replicate(let n): try next.replicate(n)
         case .steer(let order, let number): try next.steer(order, plan: number)
-        case .setKeyspace(let prefix, let quorums):
-            next.keyspaces.set(prefix, quorums)
-            if let defect = next.keyspaces.defect(n: n) { throw .keyspaceInvalid(defect) }
-        case .unsetKeyspace(let prefix): next.keyspaces.unset(prefix)
+        case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
         }
         // Who was given up before may yet hold something by the table.
         let isPlanned = !change.forgotten.contains { id in
@@ -140,7 +137,7 @@ extension Topology {
                 : placement.replicas(of: partition) == earlier.placement.replicas(of: partition)
             if !isSame, after?.stage != .serving {
                 fences[partition.index] = epoch
-            } else if let before, before != after {
+            } else if let before, before != after, before.stage != .seeding {
                 fences[partition.index] = max(fences[partition.index], before.since)
             }
         }
@@ -185,7 +182,9 @@ extension Topology {
     /// From scratch, not near the present table: nothing has to be moved in an empty cluster, and
     /// a fresh placement mixes the peers best.
     private mutating func solvePlacement() {
-        placement = .solve(partitioning, n: n, members: capacities)
+        tiers = Tiers(counts: wantedCounts)
+        placement = PlacementTable.solve(partitioning, n: nMax, members: capacities)
+            .nested(tiers.counts.levels, members: capacities)
         transfers = []
         goal = nil
         plan = nil

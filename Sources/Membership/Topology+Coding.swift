@@ -3,9 +3,10 @@ internal import Placement
 
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //
-//     version (1) = 8, or 7 where partitions were never split, or 6 without a plan besides, or 5
-//         where nothing is moved besides, or 4 where all fences are the epoch besides, or 3 without
-//         lost members besides, or 2 without keyspaces besides
+//     version (1) = 9, or 8 where all keys are at all replicas, or 7 where partitions were never
+//         split besides, or 6 without a plan besides, or 5 where nothing is moved besides, or 4 where
+//         all fences are the epoch besides, or 3 without lost members besides, or 2 without keyspaces
+//         besides
 //     cluster id (16)
 //     epoch (8, big-endian)
 //     n (1)
@@ -21,7 +22,8 @@ internal import Placement
 //         count of partitions on their way (varint), each (Transfer+Coding.swift), ascending
 //         0 (1) where nothing more is planned; else 1 (1) and who is to hold what in the end
 //     version 8: the epoch that last split partitions (varint); 1 (1) where there is a plan, else 0
-//     version 7, and 8 where there is one: the plan (see MovePlan.swift)
+//     version 7, and from 8 on where there is one: the plan (see MovePlan.swift)
+//     version 9: tiers (see ReplicaCounts.swift)
 //     placement (see PlacementTable+Coding.swift), to the end
 //
 // A topology is written as the oldest version that has room for it, so that members of the releases
@@ -33,7 +35,8 @@ internal import Placement
 // older one lacks; it refuses newer ones, since it cannot know what it would ignore.
 
 extension Topology {
-    static let version: UInt8 = 8
+    static let version: UInt8 = 9
+    private static let versionWithoutTiers: UInt8 = 8
     private static let versionWithoutSplits: UInt8 = 7
     private static let versionWithoutPlan: UInt8 = 6
     private static let versionWithoutMoves: UInt8 = 5
@@ -56,8 +59,10 @@ extension Topology {
         let lost = members.filter(\.isLost)
         let leaving = members.filter(\.isLeaving)
         let version =
-            if splitEpoch > 0 {
+            if tiers != Tiers() {
                 Self.version
+            } else if splitEpoch > 0 {
+                Self.versionWithoutTiers
             } else if plan != nil {
                 Self.versionWithoutSplits
             } else if isMoving {
@@ -96,6 +101,7 @@ extension Topology {
             bytes.append(plan == nil ? 0 : 1)
         }
         plan?.encode(into: &bytes)
+        if version >= 9 { tiers.encode(into: &bytes) }
         placement.encode(into: &bytes)
     }
 
@@ -122,12 +128,13 @@ extension Topology {
         let splitEpoch = version >= 8 ? try reader.readVarint() : 0
         let hasPlan = version >= 8 ? try reader.readByte() == 1 : version == 7
         let plan = hasPlan ? try MovePlan(from: &reader) : nil
+        let tiers = version >= 9 ? try Tiers(from: &reader) : Tiers()
         let placement = try PlacementTable(from: &reader)
         self.init(
             clusterID: clusterID, epoch: epoch, n: n, members: members, nextNumber: nextNumber,
             placement: placement, flushStamp: flushStamp, keyspaces: keyspaces,
             fences: runs ?? Array(repeating: epoch, count: placement.partitioning.count),
-            splitEpoch: splitEpoch, transfers: transfers, goal: goal, plan: plan)
+            splitEpoch: splitEpoch, transfers: transfers, goal: goal, plan: plan, tiers: tiers)
         if let defect { throw .invalid(defect) }
     }
 
@@ -197,8 +204,8 @@ extension Topology {
             guard ids.insert(member.id).inserted else { return "an id twice" }
         }
         guard nextNumber.rawValue > previous else { return "next number" }
-        let replicas = min(n, members.count)
-        let isBetween = isMoving && (plan != nil || placement.replicaCount <= n)
+        let replicas = min(nMax, members.count)
+        let isBetween = isMoving && (plan != nil || placement.replicaCount <= nMax)
         guard isBetween || placement.replicaCount == replicas else { return "replica count" }
         guard fences.count == partitioning.count else { return "fences" }
         guard splitEpoch <= epoch, (splitEpoch > 0) == (partitioning.doublings > 0) else {
@@ -206,6 +213,7 @@ extension Topology {
         }
         let holders = placement.members + (goal?.members ?? [])
         guard holders.allSatisfy({ member($0) != nil }) else { return "a replica is not a member" }
+        guard goal != nil || tiers == Tiers(counts: wantedCounts) else { return "tiers" }
         return transfersDefect ?? keyspaces.defect(n: n)
     }
 
@@ -220,15 +228,28 @@ extension Topology {
             guard isNext, partitioning.contains(transfer.partition), transfer.since <= epoch else {
                 return "transfer"
             }
-            let row = placement.replicas(of: transfer.partition)
-            guard transfer.companion.map({ member($0) != nil && !row.contains($0) }) ?? true,
-                transfer.counterpart.map({ row.contains($0) }) ?? true
-            else { return "parties of a transfer" }
-            guard transfer.stage != .serving else { continue }
-            let next =
-                row.count + (transfer.newcomer == nil ? 0 : 1) - (transfer.leaver == nil ? 0 : 1)
-            guard 1...placement.replicaCount ~= next else { return "too many or too few replicas" }
+            if let defect = defect(of: transfer) { return defect }
         }
-        return nil
+        let resizing = transfers.count { $0.kind == .resize && $0.isJoint }
+        return resizing == (tiers.next == nil ? 0 : partitioning.count) ? nil : "resizing"
+    }
+
+    private func defect(of transfer: Transfer) -> String? {
+        let row = placement.replicas(of: transfer.partition)
+        let parties = [transfer.newcomer, transfer.leaver].compactMap(\.self)
+        guard transfer.kind == .whole else {
+            let count = transfer.kind == .exchange && transfer.isJoint ? 2 : 1
+            let isSound =
+                parties.count == count && parties.allSatisfy(row.contains)
+                && transfer.stage != .seeding
+            return isSound ? nil : "parties of a transfer"
+        }
+        guard transfer.outsider.map({ member($0) != nil && !row.contains($0) }) ?? true,
+            transfer.counterpart.map({ row.contains($0) }) ?? true, transfer.stage != .dropping
+        else { return "parties of a transfer" }
+        guard transfer.stage != .serving else { return nil }
+        let next =
+            row.count + (transfer.newcomer == nil ? 0 : 1) - (transfer.leaver == nil ? 0 : 1)
+        return 1...placement.replicaCount ~= next ? nil : "too many or too few replicas"
     }
 }

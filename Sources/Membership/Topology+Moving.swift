@@ -5,7 +5,7 @@ public import Placement
 extension Topology {
     /// Partitions that one node gets, or gives up, at once: enough that none waits for the log, few
     /// enough that each is done soon.
-    private static let transfersPerNodeMax = 32
+    private static let transfersPerNodeMax = 64
 
     /// The partition's way to other replicas, where it is on one.
     public func transfer(of partition: PartitionID) -> Transfer? { transfers.find(partition) }
@@ -30,24 +30,32 @@ extension Topology {
             + transfers.flatMap { [$0.newcomer, $0.leaver] }.compactMap(\.self)
     }
 
+    /// Whom the transfer's next stage waits for.
+    public func parties(to transfer: Transfer) -> [NodeNumber] {
+        let seeded = transfer.stage == .seeding ? transfer.newcomer : nil
+        return holders(of: transfer.partition) + [seeded].compactMap(\.self)
+    }
+
     /// Whom the next step waits for.
     public var movingMembers: [NodeNumber] {
-        let parties = Set(transfers.flatMap { holders(of: $0.partition) })
+        let parties = Set(transfers.flatMap(parties(to:)))
         return activeMembers.filter { parties.contains($0.number) || $0.isLeaving }.map(\.number)
     }
 
     /// The replicas that the placement names once the transfer's newcomer is read.
     func row(after transfer: Transfer) -> [NodeNumber] {
         var row = Array(placement.replicas(of: transfer.partition))
+        guard transfer.kind != .resize else { return row }
         let place = transfer.leaver.flatMap { row.firstIndex(of: $0) }
         if let place, let newcomer = transfer.newcomer {
+            if let other = row.firstIndex(of: newcomer) { row[other] = row[place] }
             row[place] = newcomer
         } else if let place {
             row.remove(at: place)
         } else if let newcomer = transfer.newcomer {
             row.append(newcomer)
         }
-        if let wanted = goal?.replicas(of: transfer.partition), wanted.sorted() == row.sorted() {
+        if let wanted = goal?.replicas(of: transfer.partition), tiers.counts.agree(wanted, row[...]) {
             return Array(wanted)
         }
         return row
@@ -64,9 +72,14 @@ extension Topology {
         var next = self
         next.epoch += 1
         var rows: [(PartitionID, [NodeNumber])] = []
-        next.transfers = transfers.compactMap { next.goOn($0, progress, &rows) }
+        if let counts = tiers.next {
+            next.goOnResizing(to: counts, progress)
+        } else {
+            next.transfers = transfers.compactMap { next.goOn($0, progress, &rows) }
+        }
         if !rows.isEmpty { next.placement = placement.replacing(rows) }
-        if plan?.state ?? .running == .running {
+        if plan?.state ?? .running == .running, next.tiers.next == nil {
+            next.settleCounts()
             next.beginTransfers()
             next.finishPlan()
             // What others have missed, and only this one tells them, goes first.
@@ -90,7 +103,7 @@ extension Topology {
         if let newcomer = transfer.newcomer, standing(of: newcomer) != .member {
             if transfer.stage != .serving { return nil }
             if let leaver = transfer.leaver, standing(of: leaver) == .member {
-                return turnBack(partition, to: leaver, from: newcomer, &rows)
+                return turnBack(transfer, to: leaver, from: newcomer, &rows)
             }
         }
         // Nobody gives up what only he has.
@@ -99,27 +112,22 @@ extension Topology {
         {
             return nil
         }
-        let areSettled = holders(of: partition).allSatisfy { node in
-            standing(of: node) != .member
-                || progress(node).map { $0.settledEpoch >= transfer.since } ?? false
-        }
-        guard areSettled else { return transfer }
+        if transfer.stage == .seeding, isUnwanted(transfer) { return nil }
+        guard isSettled(transfer, progress) else { return transfer }
         var next = transfer
         next.since = epoch
         switch transfer.stage {
         case .announced where isUnwanted(transfer), .filling where isUnwanted(transfer):
             next.stage = .withdrawn
-        case .withdrawn: return nil
-        case .announced where plan?.state == .paused, .filling where plan?.state == .paused:
-            return transfer
+        case .withdrawn: return transfer.dropping(since: epoch)
+        case .dropping: return isVerified(transfer, progress) ? nil : transfer
+        case _ where transfer.isCopying && plan?.state == .paused: return transfer
+        case .seeding:
+            guard isVerified(transfer, progress) else { return transfer }
+            next.stage = .announced
         case .announced: next.stage = .filling
         case .filling:
-            // What only somebody has that is lost for good nobody can look for.
-            if let verifier = transfer.verifier, standing(of: verifier) == .member,
-                !(progress(verifier)?.verified.contains(partition) ?? false)
-            {
-                return transfer
-            }
+            guard isVerified(transfer, progress) else { return transfer }
             next.stage = .serving
             rows.append((partition, row(after: transfer)))
         case .serving:
@@ -128,11 +136,27 @@ extension Topology {
             if let leaver = transfer.leaver, standing(of: leaver) == .member,
                 let lost = row.first, !row.contains(where: { standing(of: $0) == .member })
             {
-                return turnBack(partition, to: leaver, from: lost, &rows)
+                return turnBack(transfer, to: leaver, from: lost, &rows)
             }
-            return nil
+            return transfer.dropping(since: epoch)
         }
         return next
+    }
+
+    /// Whether all who have a part in it go by its stage, and have nothing under way from before.
+    func isSettled(_ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?) -> Bool {
+        parties(to: transfer).allSatisfy { node in
+            standing(of: node) != .member
+                || progress(node).map { $0.settledEpoch >= transfer.since } ?? false
+        }
+    }
+
+    /// Whether its verifier has done what the stage asks. One that is lost for good never will.
+    func isVerified(_ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?) -> Bool {
+        guard let verifier = transfer.verifier, standing(of: verifier) == .member else {
+            return true
+        }
+        return progress(verifier)?.verified.contains(transfer.partition) ?? false
     }
 
     /// Whether the plan has changed since it began, and would have to undo it.
@@ -141,18 +165,22 @@ extension Topology {
             return false
         }
         return transfer.newcomer.map { !wanted.contains($0) } ?? false
-            || transfer.leaver.map { wanted.contains($0) } ?? false
+            || transfer.kind == .whole && transfer.leaver.map { wanted.contains($0) } ?? false
     }
 
     /// A replica is lost for good: the leaver, which has been written to as well, stays.
     private func turnBack(
-        _ partition: PartitionID, to leaver: NodeNumber, from lost: NodeNumber,
+        _ transfer: Transfer, to leaver: NodeNumber, from lost: NodeNumber,
         _ rows: inout [(PartitionID, [NodeNumber])]
     ) -> Transfer {
-        let row = placement.replicas(of: partition).map { $0 == lost ? leaver : $0 }
+        let partition = transfer.partition
+        let row = placement.replicas(of: partition).map {
+            $0 == lost ? leaver : $0 == leaver ? lost : $0
+        }
         rows.append((partition, row))
         return Transfer(
-            partition: partition, newcomer: leaver, leaver: lost, stage: .serving, since: epoch)
+            partition: partition, newcomer: leaver, leaver: lost, stage: .serving, since: epoch,
+            kind: transfer.kind)
     }
 
     /// Those first that have lost a replica for good.
@@ -165,7 +193,8 @@ extension Topology {
         var isUnderWay = [Bool](repeating: false, count: partitioning.count)
         for transfer in transfers { isUnderWay[transfer.partition.index] = true }
         let left = partitioning.all.filter {
-            !isUnderWay[$0.index] && !placement.hasSameReplicas(of: $0, as: goal)
+            !isUnderWay[$0.index]
+                && !tiers.counts.agree(placement.replicas(of: $0), goal.replicas(of: $0))
         }
         guard !left.isEmpty else { return }
         let areUrgent = left.map { partition in
@@ -174,13 +203,9 @@ extension Topology {
         let ordered =
             zip(left, areUrgent).filter(\.1).map(\.0) + zip(left, areUrgent).filter { !$1 }.map(\.0)
         var begun: [Transfer] = []
+        let levels = tiers.counts.levels
         for partition in ordered {
-            let (row, wanted) = (placement.replicas(of: partition), goal.replicas(of: partition))
-            let leavers = row.filter { !wanted.contains($0) }
-            let transfer = Transfer(
-                partition: partition, newcomer: wanted.first { !row.contains($0) },
-                leaver: leavers.first { standing(of: $0) != .member } ?? leavers.first,
-                since: epoch)
+            let transfer = nextTransfer(of: partition, to: goal.replicas(of: partition), levels)
             // Nobody gives up what only he has.
             guard self.row(after: transfer).contains(where: { standing(of: $0) == .member }) else {
                 continue
@@ -195,12 +220,59 @@ extension Topology {
         transfers = (transfers + begun).sorted { $0.partition < $1.partition }
     }
 
-    /// Everything is where it is to be.
+    /// What brings a partition nearer to the replicas that it is to have: the keys with the fewest
+    /// first.
+    ///
+    /// - Parameter levels: how many replicas keys have, ascending.
+    private func nextTransfer(
+        of partition: PartitionID, to wanted: ArraySlice<NodeNumber>, _ levels: [Int]
+    ) -> Transfer {
+        let row = Array(placement.replicas(of: partition))
+        func transfer(from leaver: NodeNumber?, to newcomer: NodeNumber?) -> Transfer {
+            let isInside = newcomer.map(row.contains) ?? false
+            return Transfer(
+                partition: partition, newcomer: newcomer, leaver: leaver,
+                stage: newcomer == nil || isInside ? .announced : .seeding, since: epoch,
+                kind: isInside ? .exchange : .whole)
+        }
+        func lostFirst(_ nodes: [NodeNumber]) -> NodeNumber? {
+            nodes.first { standing(of: $0) != .member } ?? nodes.first
+        }
+        let levels = levels.filter { $0 < row.count }
+        for count in levels {
+            let going = row.prefix(count).filter { !wanted.prefix(count).contains($0) }
+            let coming = wanted.prefix(count).filter { !row.prefix(count).contains($0) }
+            if let newcomer = coming.first(where: row.contains) {
+                return transfer(from: lostFirst(going), to: newcomer)
+            }
+            if let newcomer = coming.first,
+                let leaver = lostFirst(going.filter { !wanted.contains($0) })
+            {
+                return transfer(from: leaver, to: newcomer)
+            }
+        }
+        let leavers = row.filter { !wanted.contains($0) }
+        if let newcomer = wanted.first(where: { !row.contains($0) }) {
+            return transfer(from: lostFirst(leavers), to: newcomer)
+        }
+        // Who goes from an earlier place would have others move up to keys that they do not have.
+        let last = lostFirst(leavers.filter(row[(levels.last ?? 0)...].contains))
+        return transfer(from: last ?? lostFirst(leavers), to: last == nil ? row.last : nil)
+    }
+
+    /// Whether all partitions have the replicas that they are to have, and none is on its way.
+    var isAtGoal: Bool {
+        guard transfers.isEmpty, let goal else { return false }
+        return partitioning.all.allSatisfy {
+            tiers.counts.agree(placement.replicas(of: $0), goal.replicas(of: $0))
+        }
+    }
+
+    /// Then keys get as many of them as they are to have; after that everything is where it is to be.
     private mutating func finishPlan() {
-        guard transfers.isEmpty, let goal,
-            partitioning.all.allSatisfy({ placement.hasSameReplicas(of: $0, as: goal) })
-        else { return }
+        guard isAtGoal, let goal else { return }
         placement = goal
+        guard tiers.counts == wantedCounts else { return beginResizing() }
         self.goal = nil
         plan = nil
     }

@@ -1,4 +1,4 @@
-internal import Essentials
+public import Essentials
 public import Placement
 
 /// Who is to hold what, and what admins say to that.
@@ -6,12 +6,33 @@ extension Topology {
     /// Those who are to hold something.
     public var capacities: [Capacity] { members.filter(\.isStaying).map(Capacity.init) }
 
-    /// Vnodes that the goal has, and the placement does not.
+    /// Vnodes that have yet to get keys.
     public var movesLeft: Int {
-        guard let goal else { return 0 }
-        return partitioning.all.reduce(0) { sum, partition in
-            let row = placement.replicas(of: partition)
-            return sum + goal.replicas(of: partition).count { !row.contains($0) }
+        let changes = keyChanges
+        return partitioning.all.reduce(0) { $0 + changes($1).getting.count }
+    }
+
+    /// Who is to get keys of a partition that it does not have, and who is to give some up.
+    public var keyChanges: (PartitionID) -> (getting: [NodeNumber], giving: [NodeNumber]) {
+        guard let goal else { return { _ in ([], []) } }
+        let (before, wanted) = (tiers.counts, wantedCounts)
+        let counts = (before.prefixes + (tiers.next?.prefixes ?? []) + wanted.prefixes + [[]]).map {
+            [before.count(of: $0), (tiers.next ?? before).count(of: $0), wanted.count(of: $0)]
+        }
+        let distinct = Set(counts)
+        return { partition in
+            let (holding, row) = (holding(of: partition), goal.replicas(of: partition))
+            let sets = distinct.map {
+                (now: holding.replicas($0[0], next: $0[1]).primaries, then: row.prefix($0[2]))
+            }
+            return (
+                row.filter { node in
+                    sets.contains { $0.then.contains(node) && !$0.now.contains(node) }
+                },
+                holding.row.filter { node in
+                    sets.contains { $0.now.contains(node) && !$0.then.contains(node) }
+                }
+            )
         }
     }
 
@@ -29,7 +50,11 @@ extension Topology {
     mutating func aim(near table: PlacementTable) throws(TopologyRefusal) {
         let capacities = capacities
         guard !capacities.isEmpty else { throw .lastMemberCannotLeave }
-        goal = .solve(partitioning, n: n, members: capacities, previous: table)
+        if tiers.next == nil { settleCounts() }
+        // Where later replicas have less, they are the ones to go.
+        let previous = isTiered ? table.narrowed(to: nMax) : table
+        goal = PlacementTable.solve(partitioning, n: nMax, members: capacities, previous: previous)
+            .nested(wantedCounts.levels + tiers.counts.levels, members: capacities, previous: table)
         placement = placement.widened(to: max(placement.replicaCount, goal?.replicaCount ?? 0))
     }
 
@@ -44,18 +69,21 @@ extension Topology {
         } else {
             try aim(near: expectedPlacement)
         }
-        if case .split = change, !earlier.isMoving, movesLeft == 0, let table = goal,
-            table.replicaCount == placement.replicaCount
+        if change.isAlwaysPlanned, n == earlier.n, !earlier.isMoving, isAtGoal,
+            tiers.counts == wantedCounts, let table = goal
         {
-            // The parts are shared out as well as they can be: there is nothing to commit.
-            return (placement, goal) = (table, nil)
+            // All keys are where they are to be: there is nothing to commit.
+            if partitioning != earlier.partitioning { placement = table }
+            return goal = nil
         }
         let origin = plan?.origin ?? []
         let formerN = plan?.formerN ?? earlier.n
         plan = MovePlan(
             number: epoch, state: plan?.state == .paused ? .paused : isStaged ? .staged : .running,
             moves: movesLeft, origin: origin.isEmpty ? earlier.capacities : origin,
-            formerN: formerN == n ? nil : formerN)
+            formerN: formerN == n ? nil : formerN,
+            formerKeyspaces: plan?.formerKeyspaces
+                ?? (keyspaces == earlier.keyspaces ? nil : earlier.keyspaces))
     }
 
     private func placement(with heir: NodeNumber, for lost: NodeNumber) -> PlacementTable {
@@ -90,6 +118,7 @@ extension Topology {
             members[index].description.zone = earlier.zone
         }
         n = aborted.formerN ?? n
+        if let former = aborted.formerKeyspaces { keyspaces.restoreReplicas(of: former) }
         if let defect = keyspaces.defect(n: n) {
             throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
         }

@@ -6,13 +6,14 @@ extension Topology {
     /// Whether every change of `earlier` could have led to a ring like this one.
     func continues(_ earlier: Topology) -> Bool { partitioning.refines(earlier.partitioning) }
 
-    /// Why there cannot be so many partitions or replicas, without the work of planning for it; nil
-    /// where there can, and for other changes.
+    /// Why there cannot be so many partitions or replicas, or such a keyspace, without the work of
+    /// planning for it; nil where there can, and for other changes.
     public func refusal(ofShape change: TopologyChange) -> TopologyRefusal? {
         var next = self
         do throws(TopologyRefusal) {
             if case .split(let partitions) = change { try next.split(into: partitions) }
             if case .replicate(let n) = change { try next.replicate(n) }
+            try next.take(keyspaces(after: change))
             return nil
         } catch {
             return error
@@ -43,14 +44,26 @@ extension Topology {
         guard range.contains(count) else {
             throw .shapeInvalid("n is \(range.lowerBound) to \(range.upperBound)")
         }
-        guard count <= max(n, capacities.count) else {
-            throw .shapeInvalid(
-                "\(count) replicas take as many members, and \(capacities.count) are there to "
-                    + "stay: let more nodes join first")
-        }
+        try checkMembers(for: count)
         if let defect = keyspaces.defect(n: count) {
             throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
         }
         n = count
+    }
+
+    mutating func take(_ changed: Keyspaces) throws(TopologyRefusal) {
+        if let defect = changed.defect(n: n) { throw .keyspaceInvalid(defect) }
+        try checkMembers(for: changed.all.compactMap(\.n).max() ?? n)
+        guard Set(changed.prefixes + tiers.stored.prefixes).count <= 2 * Keyspaces.countMax else {
+            throw .keyspaceInvalid("too many keyspaces change their n: wait for the plan to end")
+        }
+        keyspaces = changed
+    }
+
+    private func checkMembers(for replicas: Int) throws(TopologyRefusal) {
+        guard replicas > max(nMax, capacities.count) else { return }
+        throw .shapeInvalid(
+            "\(replicas) replicas take as many members, and \(capacities.count) are there to "
+                + "stay: let more nodes join first")
     }
 }

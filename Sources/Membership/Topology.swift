@@ -9,7 +9,8 @@ public import Placement
 /// more, and its own is not known yet.
 ///
 /// Invariant: the members are ascending by number, below `nextNumber`, with different identities;
-/// the placement is over members only; no keyspace asks for more than `n` replicas.
+/// the placement is over members only; no keyspace's quorums ask for more replicas than its keys
+/// are to have.
 public struct Topology: Hashable, Sendable {
     /// What n may be set to. More replicas than that cost more than they can ever save.
     public static let replicasRange = 1...9
@@ -19,7 +20,7 @@ public struct Topology: Hashable, Sendable {
     public let clusterID: UniqueID
     /// The version of the topology: 1 for a new cluster, one more with every change.
     public internal(set) var epoch: UInt64
-    /// Replicas of every key, when there are so many members.
+    /// Replicas of a key, when there are so many members, unless its keyspace says otherwise.
     public internal(set) var n: Int
     public internal(set) var members: [Member]
     /// The number for the next member that joins.
@@ -41,6 +42,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var goal: PlacementTable?
     /// Nil without a goal, and for one that an earlier release has set: that is carried out.
     public internal(set) var plan: MovePlan?
+    /// Which of a partition's replicas keep a key. Follows the keyspaces' n by a plan.
+    public internal(set) var tiers = Tiers()
 
     /// The topology of a new cluster of one.
     ///
@@ -75,6 +78,7 @@ public struct Topology: Hashable, Sendable {
         next.placement = .solve(partitions: partitions, n: n, members: [Capacity(first)])
         next.flushStamp = before.flushStamp
         next.keyspaces = before.keyspaces
+        next.tiers.counts = next.wantedCounts
         return next
     }
 

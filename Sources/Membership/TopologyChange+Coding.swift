@@ -58,10 +58,10 @@ extension TopologyChange {
             bytes.append(Kind.weigh.rawValue)
             id.encode(into: &bytes)
             bytes.appendVarint(UInt64(weight))
-        case .setKeyspace(let prefix, let quorums):
+        case .setKeyspace(let prefix, let quorums, let n):
             bytes.append(Kind.setKeyspace.rawValue)
             bytes.appendSized(prefix)
-            quorums.encode(into: &bytes)
+            Policy(quorums: quorums, n: n).encode(into: &bytes)
         case .unsetKeyspace(let prefix):
             bytes.append(Kind.unsetKeyspace.rawValue)
             bytes.appendSized(prefix)
@@ -109,7 +109,8 @@ extension TopologyChange {
             self = .weigh(id, weight: Int(weight))
         case .setKeyspace:
             let prefix = try reader.readSized(max: Keyspace.prefixSizeMax)
-            self = .setKeyspace(prefix: prefix, try Quorums(from: &reader))
+            let policy = try Policy(from: &reader)
+            self = .setKeyspace(prefix: prefix, policy.quorums, n: policy.n)
         case .unsetKeyspace:
             self = .unsetKeyspace(prefix: try reader.readSized(max: Keyspace.prefixSizeMax))
         case .rezone:

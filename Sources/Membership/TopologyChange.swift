@@ -20,25 +20,24 @@ public enum TopologyChange: Hashable, Sendable {
     case replace(UniqueID, by: UniqueID)
     /// Splits all partitions, so that they are so many. No data moves for that.
     case split(partitions: Int)
-    /// Every key is to have so many replicas.
+    /// Keys are to have so many replicas, unless their keyspace says otherwise.
     case replicate(n: Int)
     /// For the plan with this number, and no other.
     case steer(MovePlan.Order, plan: UInt64)
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
-    case setKeyspace(prefix: [UInt8], Quorums)
+    case setKeyspace(prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
 
-    /// Whether it is planned even where there is no data: members of earlier releases must be found
-    /// out before, and only a plan asks them.
+    /// Whether, if it moves vnodes, it is planned even where there is no data: members of earlier
+    /// releases must be found out before, and only a plan asks them.
     var isAlwaysPlanned: Bool {
         switch self {
-        case .split, .replicate: true
-        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .setKeyspace, .unsetKeyspace:
+        case .split, .replicate, .setKeyspace, .unsetKeyspace: true
+        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer:
             false
         }
     }
@@ -59,8 +58,19 @@ extension Topology {
             holders.contains { number in
                 member(number).map { change.forgotten.contains($0.id) } ?? false
             }
-        case .updateAddresses, .flush, .setKeyspace, .unsetKeyspace, .steer: false
+        case .setKeyspace(let prefix, _, _), .unsetKeyspace(let prefix):
+            keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
+        case .updateAddresses, .flush, .steer: false
         }
+    }
+
+    func keyspaces(after change: TopologyChange) -> Keyspaces {
+        var next = keyspaces
+        if case .setKeyspace(let prefix, let quorums, let n) = change {
+            next.set(prefix, quorums, n: n)
+        }
+        if case .unsetKeyspace(let prefix) = change { next.unset(prefix) }
+        return next
     }
 }
 

@@ -32,6 +32,8 @@ public struct TopologyStep: Hashable, Sendable {
     fileprivate var moves: Moves
     /// Nil when it is the same.
     fileprivate var n: Int?
+    /// Likewise.
+    fileprivate var tiers: Tiers?
 
     /// What is different about partitions on their way.
     fileprivate struct Moves: Hashable {
@@ -79,6 +81,7 @@ public struct TopologyStep: Hashable, Sendable {
             placement: Self.placement(from: earlier.placement, to: later.placement),
             moves: Self.moves(from: earlier, to: later))
         n = later.n == earlier.n ? nil : later.n
+        tiers = later.tiers == earlier.tiers ? nil : later.tiers
     }
 
     private static func moves(from earlier: Topology, to later: Topology) -> Moves {
@@ -121,6 +124,7 @@ extension Topology {
         next.nextNumber = step.nextNumber
         next.flushStamp = step.flushStamp
         next.n = step.n ?? n
+        next.tiers = step.tiers ?? tiers
         next.members.removeAll { step.removed.contains($0.number) }
         for member in step.changed {
             if let index = next.index(of: member.number) {
@@ -173,7 +177,7 @@ extension TopologyStep.Placement {
 //
 //     version (1) = 0x84, or 0x83 where n is the same, or 0x82 where the plan is, too, or 0x81
 //         where nothing about moves is different, and no member leaves: a topology that stands
-//         there whole begins below 0x80
+//         there whole begins below 0x80. 0x10 more where tiers are different
 //     epoch that it goes on from, its own, next number, flush stamp (4 varints)
 //     members that are new or different: count (varint), then each, and (1) 1 where it is lost, and
 //         2 more where it leaves
@@ -190,12 +194,14 @@ extension TopologyStep.Placement {
 //             or, under a plan, 3 (1), then how it differs from the placement, written as that is
 //     version 0x83: the plan (see MovePlan.swift)
 //     version 0x84: n (1). It changes with the plan only
+//     where they are different: tiers (see ReplicaCounts.swift)
 
 extension TopologyStep {
     private static let version: UInt8 = 0x84
     private static let versionWithoutN: UInt8 = 0x83
     private static let versionWithoutPlan: UInt8 = 0x82
     private static let versionWithoutMoves: UInt8 = 0x81
+    private static let changesTiers: UInt8 = 0x10
 
     /// Whether a command of the log is a step, and not a whole topology.
     public static func isStep(_ bytes: [UInt8]) -> Bool { (bytes.first ?? 0) >= 0x80 }
@@ -203,7 +209,8 @@ extension TopologyStep {
     public func encode(into bytes: inout [UInt8]) {
         let isAboutMoves = moves != Moves() || changed.contains(where: \.isLeaving)
         let oldest = isAboutMoves ? Self.versionWithoutPlan : Self.versionWithoutMoves
-        bytes.append(moves.plan == nil ? oldest : n == nil ? Self.versionWithoutN : Self.version)
+        let version = moves.plan == nil ? oldest : n == nil ? Self.versionWithoutN : Self.version
+        bytes.append(tiers == nil ? version : version | Self.changesTiers)
         for number in [base, epoch, UInt64(nextNumber.rawValue), flushStamp] {
             bytes.appendVarint(number)
         }
@@ -220,12 +227,14 @@ extension TopologyStep {
         if isAboutMoves { moves.encode(into: &bytes) }
         moves.plan?.encode(into: &bytes)
         if let n, moves.plan != nil { bytes.append(UInt8(n)) }
+        tiers?.encode(into: &bytes)
     }
 
     public init(from reader: inout ByteReader) throws(DecodingError) {
-        let version = try reader.readByte()
+        let marks = try reader.readByte()
+        let version = marks & ~Self.changesTiers
         guard Self.versionWithoutMoves...Self.version ~= version else {
-            throw .unknownVersion(version)
+            throw .unknownVersion(marks)
         }
         let base = try reader.readVarint()
         let epoch = try reader.readVarint()
@@ -252,6 +261,7 @@ extension TopologyStep {
             moves: version >= Self.versionWithoutPlan ? try Moves(from: &reader) : Moves())
         if version >= Self.versionWithoutN { moves.plan = try MovePlan(from: &reader) }
         if version >= Self.version { n = Int(try reader.readByte()) }
+        if marks != version { tiers = try Tiers(from: &reader) }
     }
 
     fileprivate static func readPlacement(

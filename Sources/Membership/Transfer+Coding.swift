@@ -4,13 +4,14 @@ internal import Placement
 // The format of a partition's way to other replicas. On disk and on the wire, in a topology and in
 // a step to the next one. Never reorder or reuse.
 //
-//     partition (varint), stage (1), newcomer and leaver (2 each, big-endian; 0 for nobody)
+//     partition (varint), stage + 16 * kind (1)
+//     newcomer and leaver (2 each, big-endian; 0 for nobody)
 //     epoch at which the stage began (varint)
 
 extension Transfer {
     func encode(into bytes: inout [UInt8]) {
         bytes.appendVarint(UInt64(partition.rawValue))
-        bytes.append(stage.rawValue)
+        bytes.append(stage.rawValue | kind.rawValue << 4)
         bytes.appendBigEndian(newcomer?.rawValue ?? 0)
         bytes.appendBigEndian(leaver?.rawValue ?? 0)
         bytes.appendVarint(since)
@@ -18,15 +19,16 @@ extension Transfer {
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let partition = try reader.readVarint()
-        guard partition < UInt64(Partitioning.countMax),
-            let stage = Stage(rawValue: try reader.readByte())
+        let marks = try reader.readByte()
+        guard partition < UInt64(Partitioning.countMax), let stage = Stage(rawValue: marks & 15),
+            let kind = Kind(rawValue: marks >> 4)
         else { throw .invalid("transfer") }
         let newcomer = try Self.readParty(from: &reader)
         let leaver = try Self.readParty(from: &reader)
         guard newcomer != leaver else { throw .invalid("a transfer to nobody else") }
         self.init(
             partition: PartitionID(rawValue: UInt16(partition)), newcomer: newcomer,
-            leaver: leaver, stage: stage, since: try reader.readVarint())
+            leaver: leaver, stage: stage, since: try reader.readVarint(), kind: kind)
     }
 
     private static func readParty(

@@ -3,13 +3,16 @@ public import Placement
 
 /// A partition on its way to other replicas: one node gets its keys, or gives them up, or both.
 ///
-/// While it is on its way, writes need their numbers among the replicas of before *and* among those
+/// Once the bulk is copied, writes need their numbers among the replicas of before *and* among those
 /// to come; reads ask the former first, and then the latter. Each stage is an entry of the log of
 /// the members. The next one begins when everybody who holds the keys serves by this one and has
 /// nothing under way from before: so no request fails for it, and nobody ever reads where others do
 /// not write.
 public struct Transfer: Hashable, Sendable {
     public enum Stage: UInt8, CaseIterable, Sendable {
+        /// The newcomer copies what some replica has, in bulk. Nobody writes to it, and nobody
+        /// purges tombstones: what it has copied may be deleted meanwhile.
+        case seeding = 5
         /// Both are written to, and the replicas of before are read. Whoever has not heard of it is
         /// served.
         case announced = 1
@@ -22,9 +25,24 @@ public struct Transfer: Hashable, Sendable {
         /// Instead of that, where the plan has changed: both are written to, and the replicas of
         /// before are read. When everybody knows, the newcomer drops what it has.
         case withdrawn = 4
+        /// After either, where who is written to no more keeps other keys of the partition: as the
+        /// leaver it deletes these one by one. Nothing may come back to it before that is done.
+        case dropping = 6
+    }
+
+    /// Which keys are on their way: see `Holding`.
+    public enum Kind: UInt8, CaseIterable, Sendable {
+        /// The newcomer had none of the partition, and the leaver keeps none.
+        case whole = 0
+        /// Two replicas exchange their places: the newcomer's is the later one so far.
+        case exchange = 1
+        /// Keys go from `Tiers.counts` to `Tiers.next`: one of the replicas gets them, or gives them
+        /// up. All partitions are on this way together.
+        case resize = 2
     }
 
     public let partition: PartitionID
+    public private(set) var kind = Kind.whole
     /// Who gets the keys; nil where there are to be fewer replicas.
     public let newcomer: NodeNumber?
     /// Who gives them up; nil where there are to be more replicas.
@@ -35,9 +53,10 @@ public struct Transfer: Hashable, Sendable {
 
     init(
         partition: PartitionID, newcomer: NodeNumber?, leaver: NodeNumber?,
-        stage: Stage = .announced, since: UInt64
+        stage: Stage = .announced, since: UInt64, kind: Kind = .whole
     ) {
         self.partition = partition
+        self.kind = kind
         self.newcomer = newcomer
         self.leaver = leaver
         self.stage = stage
@@ -51,20 +70,36 @@ public struct Transfer: Hashable, Sendable {
         into finer: Partitioning, from earlier: Partitioning, since: UInt64
     ) -> [Transfer] {
         finer.parts(of: partition, in: earlier).map {
-            Transfer(partition: $0, newcomer: newcomer, leaver: leaver, stage: stage, since: since)
+            Transfer(
+                partition: $0, newcomer: newcomer, leaver: leaver, stage: stage, since: since,
+                kind: kind)
         }
     }
 
-    /// Whether others are yet to be read; else the companion is about to drop what it has.
-    public var isCopying: Bool { stage == .announced || stage == .filling }
+    /// Whether others are yet to be read; else somebody is about to drop what it has.
+    public var isCopying: Bool { stage == .seeding || stage == .announced || stage == .filling }
 
-    /// Who holds the keys besides those whom the placement names.
-    public var companion: NodeNumber? { stage == .serving ? leaver : newcomer }
+    /// Whether two sets of replicas are written to.
+    public var isJoint: Bool { stage != .seeding && stage != .dropping }
 
-    /// Whom the placement names, and who does not count among the other replicas.
+    /// Who is written to besides those whom the placement names.
+    public var companion: NodeNumber? { kind == .whole && isJoint ? outsider : nil }
+
+    /// The one of both who is not read.
+    var outsider: NodeNumber? { stage == .serving ? leaver : newcomer }
+
+    /// As the keys see it that are on their way.
+    var asWhole: Transfer {
+        var whole = self
+        whole.kind = .whole
+        return whole
+    }
+
+    /// The one who is read, and does not count among the other replicas.
     public var counterpart: NodeNumber? { stage == .serving ? newcomer : leaver }
 
-    /// Who looks whether all that others hold of the partition is there.
+    /// Who has to tell that the stage is done: that all is there which others hold of the partition,
+    /// or that all is gone which is to go.
     public var verifier: NodeNumber? { newcomer ?? leaver }
 }
 
@@ -87,8 +122,8 @@ public struct MoveProgress: Hashable, Sendable {
     public var settledEpoch: UInt64
     /// Whether it keeps hints for others: it must not go before they are delivered.
     public var keepsHints = false
-    /// Partitions that are being filled of which it has found, since then, that it holds the same
-    /// as all others. Ascending.
+    /// Partitions of which it has done what their stage asks of it: copied the bulk, found that it
+    /// holds the same as all others, or dropped what is not its own. Ascending.
     public var verified: [PartitionID]
 
     public init(settledEpoch: UInt64, verified: [PartitionID] = []) {

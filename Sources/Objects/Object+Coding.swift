@@ -66,14 +66,19 @@ extension Object {
     }
 
     public init(decoding bytes: [UInt8]) throws(DecodingError) {
-        guard bytes.count > Self.checksumSize else { throw .truncated }
-        let body = bytes.count - Self.checksumSize
-        var trailer = ByteReader(bytes, in: body..<bytes.count)
+        try self.init(decoding: bytes, at: bytes.indices)
+    }
+
+    /// Reads the record that lies at `range`.
+    public init(decoding bytes: [UInt8], at range: Range<Int>) throws(DecodingError) {
+        guard range.count > Self.checksumSize else { throw .truncated }
+        let body = range.dropLast(Self.checksumSize)
+        var trailer = ByteReader(bytes, in: body.upperBound..<range.upperBound)
         let stored: UInt32 = try trailer.readLittleEndian()
-        guard UInt32(truncatingIfNeeded: xxh3(bytes.span.extracting(0..<body))) == stored else {
+        guard UInt32(truncatingIfNeeded: xxh3(bytes.span.extracting(body))) == stored else {
             throw .invalid("object checksum")
         }
-        var reader = ByteReader(bytes, in: 0..<body)
+        var reader = ByteReader(bytes, in: body)
         let version = try reader.readByte()
         guard 1...Self.formatVersion ~= version else { throw .unknownVersion(version) }
         let type = try reader.readByte()

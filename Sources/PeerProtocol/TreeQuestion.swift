@@ -15,6 +15,8 @@ internal import Essentials
 //    15 keys   first record key and end of the range (varint length first), u8 how they are
 //              compared, u8 the scale of segments, digests (varint length first; AntiEntropy owns
 //              their format)
+//    16 records  first record key (varint length first). Only asked in a plan, so only of builds
+//              that know it
 //
 // Others were those of builds that are asked nothing any more.
 //
@@ -25,6 +27,8 @@ internal import Essentials
 //                  all), varint count; each u16 (little endian) the place of a digest
 //                  (in both, places ascend)
 //     3 behind     u64 ms since 1970 (little endian)
+//     4 records    record key to go on from (varint length first; empty: that was all), u8 the scale
+//                  of the sender's tree, records (varint length first; see `PackedRecords`)
 
 /// A run of segments of a partition, and a hash of what the sender holds in it.
 public struct TreeNode: Sendable, Equatable {
@@ -102,13 +106,16 @@ public enum TreeQuestion: Sendable, Equatable {
     case hints(position: UInt64)
     /// Tombstones were purged here up to this cut. Were any since, at yours?
     case cut(position: UInt64, cutMs: UInt64)
+    /// The partition is on its way to me: send its next records, from this record key on.
+    case records(position: UInt64, from: [UInt8])
 
     /// A position of the partition.
     public var position: UInt64 {
         switch self {
         case .sums(let position, _, _, _), .roots(let position, _),
             .keys(let position, _, _, _, _, _), .tombstones(let position, _),
-            .purge(let position, _, _), .hints(let position), .cut(let position, _):
+            .purge(let position, _, _), .hints(let position), .cut(let position, _),
+            .records(let position, _):
             position
         }
     }
@@ -164,6 +171,10 @@ public enum TreeQuestion: Sendable, Equatable {
             bytes.append(13)
             bytes.appendLittleEndian(position)
             bytes.appendLittleEndian(cutMs)
+        case .records(let position, let from):
+            bytes.append(16)
+            bytes.appendLittleEndian(position)
+            bytes.appendSized(from)
         }
     }
 
@@ -216,6 +227,9 @@ public enum TreeQuestion: Sendable, Equatable {
                 position: position, cutMs: cutMs, try [PeerTombstone](from: &reader))
         case 12: self = .hints(position: position)
         case 13: self = .cut(position: position, cutMs: try reader.readLittleEndian())
+        case 16:
+            self = .records(
+                position: position, from: try reader.readSized(max: TreeAnswer.keySizeMax))
         default: throw .invalid("question about a tree")
         }
     }
@@ -246,6 +260,8 @@ public enum TreeAnswer: Sendable, Equatable {
     case wanted([UInt16], until: [UInt8])
     /// Tombstones were purged since, up to this cut.
     case behind(cutMs: UInt64)
+    /// - Parameter next: the record key to go on from; empty at the end of the partition.
+    indirect case records([UInt8], next: [UInt8], scale: UInt8)
 
     /// A record key has a position, a length and a kind beside the client's key.
     static let keySizeMax = PeerMessage.keySizeMax + 64
@@ -262,6 +278,11 @@ public enum TreeAnswer: Sendable, Equatable {
         case .behind(let cutMs):
             bytes.append(3)
             bytes.appendLittleEndian(cutMs)
+        case .records(let records, let next, let scale):
+            bytes.append(4)
+            bytes.appendSized(next)
+            bytes.append(scale)
+            bytes.appendSized(records)
         }
     }
 
@@ -272,6 +293,10 @@ public enum TreeAnswer: Sendable, Equatable {
             let until = try reader.readSized(max: Self.keySizeMax)
             self = .wanted(try Self.readPlaces(&reader), until: until)
         case 3: self = .behind(cutMs: try reader.readLittleEndian())
+        case 4:
+            let next = try reader.readSized(max: Self.keySizeMax)
+            let scale = try reader.readByte()
+            self = .records(try reader.readSized(), next: next, scale: scale)
         default: throw .invalid("answer about a tree")
         }
     }

@@ -56,6 +56,16 @@ public enum RecordKey {
         return Position(rawValue: (try? reader.readBigEndian()) ?? 0)
     }
 
+    /// The position of the head record whose key lies at `range`; nil for anything else.
+    public static func position(ofHeadIn bytes: [UInt8], at range: Range<Int>) -> Position? {
+        var reader = ByteReader(bytes, in: range)
+        guard let position: UInt64 = try? reader.readBigEndian(),
+            let size = try? reader.readVarint(), Int(clamping: size) == reader.remaining - 1,
+            bytes[range.upperBound - 1] == headKind
+        else { return nil }
+        return Position(rawValue: position)
+    }
+
     /// Reads back the key of a head record; nil for records of other kinds.
     public static func parseHead(_ bytes: [UInt8]) throws(DecodingError) -> ObjectKey? {
         var reader = ByteReader(bytes)

@@ -3,12 +3,16 @@ internal import RESP
 
 /// The requests that clients have made, and what they were answered.
 struct Clients {
+    typealias Terms = (consistency: Consistency, isUnderKeyspace: Bool, epoch: UInt64)
+
     struct Request {
         var node: Int
         var words: [[UInt8]]
         /// What it has to run under.
         var consistency: Consistency
         var isUnderKeyspace: Bool
+        /// By which its node went then.
+        var epoch: UInt64
         /// When its client has sent it, and when its node has begun with it.
         var sentNs: UInt64
         var atNs: UInt64
@@ -39,13 +43,13 @@ struct Clients {
 
     mutating func add(
         _ words: [[UInt8]], at node: Int,
-        _ terms: (consistency: Consistency, isUnderKeyspace: Bool), sentNs: UInt64, atNs: UInt64,
+        _ terms: Terms, sentNs: UInt64, atNs: UInt64,
         clockNs: UInt64? = nil, connection: Int? = nil
     ) -> UInt64 {
         requests.append(
             Request(
                 node: node, words: words, consistency: terms.consistency,
-                isUnderKeyspace: terms.isUnderKeyspace, sentNs: sentNs, atNs: atNs,
+                isUnderKeyspace: terms.isUnderKeyspace, epoch: terms.epoch, sentNs: sentNs, atNs: atNs,
                 clockNs: clockNs ?? atNs, connection: connection))
         let number = UInt64(requests.count)
         open.append(number)

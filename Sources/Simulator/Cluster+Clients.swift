@@ -52,11 +52,7 @@ extension Cluster {
         at index: Int, loop: Int, _ process: Process
     ) -> Request {
         let key = ObjectKey(keyRequest.key)
-        let topology = process.shards[loop].topology
-        let partition = topology.partitioning.partition(of: key.position)
-        let isReplica =
-            topology.placement.place(of: self[index].number, in: partition) != nil
-            && topology.transfer(of: partition) == nil
+        let isReplica = process.shards[loop].plane.isSettledReplica(of: key)
         return Request(
             origin: .client(origin), key: key, operation: keyRequest.operation,
             consistency: process.shards[loop].rules.resolve(wanted, for: key.bytes),

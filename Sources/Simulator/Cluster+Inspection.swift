@@ -1,6 +1,7 @@
 internal import Causality
 internal import Engine
 internal import Essentials
+internal import Membership
 internal import Objects
 internal import Placement
 internal import Records
@@ -83,7 +84,7 @@ extension Cluster {
 
     /// The nodes that should hold a key.
     func replicas(of key: ObjectKey) -> [Int] {
-        replicas(of: partitioning.partition(of: key.position))
+        Array(replicas(of: partitioning.partition(of: key.position)).prefix(counts.count(of: key.bytes)))
     }
 
     func replicas(of partition: PartitionID) -> [Int] {

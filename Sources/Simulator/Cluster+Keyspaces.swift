@@ -9,9 +9,7 @@ extension Cluster {
     /// What a request on `key` has to run under at a node, by the topology that its shard serves
     /// by: what checkers hold answers against. Worked out apart from the engine, by looking at all
     /// keyspaces and all who have a say.
-    func terms(
-        of key: ObjectKey, _ wanted: ConsistencyOverride, at index: Int
-    ) -> (consistency: Consistency, isUnderKeyspace: Bool) {
+    func terms(of key: ObjectKey, _ wanted: ConsistencyOverride, at index: Int) -> Clients.Terms {
         let shard = sharding(of: index).shard(of: key.position)
         let topology = self[index].process?.shards[shard].topology
         let (all, n) = (topology?.keyspaces.all ?? [], topology?.n ?? options.n)
@@ -22,9 +20,9 @@ extension Cluster {
             let said = [wanted.quorums[name], keyspace?.quorums[name]]
             quorums[name] = said.compactMap(\.self).first { $0 != .default }
         }
-        var consistency = options.consistency.replaced(by: quorums).among(n)
+        var consistency = options.consistency.replaced(by: quorums).among(keyspace?.n ?? n)
         if let timeoutMs = wanted.timeoutMs { consistency.timeoutMs = UInt32(timeoutMs) }
-        return (consistency, keyspace != nil)
+        return (consistency, keyspace != nil, topology?.epoch ?? .max)
     }
 }
 

@@ -249,6 +249,7 @@ extension ClusterOptions.Bounds {
         if let count = lingering { settings.lingeringMax = count }
         if let count = siblings { settings.siblingsMax = count }
         if let count = tokenExceptions { settings.tokenExceptionsMax = count }
+        if let bytes = seedBytes { settings.seedBytes = bytes }
         settings.guessesWildly = guessesWildly
         if refinesTrees {
             settings.treeScaleMax = 2

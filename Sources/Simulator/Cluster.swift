@@ -69,6 +69,7 @@ final class Cluster {
     let options: Options
     /// Who should hold what.
     var placement: PlacementTable
+    private(set) var counts = ReplicaCounts.uniform
     /// All that some node has served by, ascending.
     var reigns = Reigns()
     var weather: Weather
@@ -140,7 +141,7 @@ final class Cluster {
     var members: [Machine] { nodes.filter { !$0.isRetired } }
 
     /// Who should hold what is what this topology says.
-    func follow(_ topology: Topology) { placement = topology.placement }
+    func follow(_ topology: Topology) { (placement, counts) = (topology.placement, topology.tiers.counts) }
 
     /// A node that has a disk and is part of no cluster.
     func addNode() {

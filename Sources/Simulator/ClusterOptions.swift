@@ -56,6 +56,7 @@ struct ClusterOptions {
         var lingering: Int?
         var siblings: Int?
         var tokenExceptions: Int?
+        var seedBytes: Int?
         var guessesWildly = false
         /// Whether leaves of trees become finer at once, counted record by record.
         var refinesTrees = false

@@ -99,6 +99,21 @@ struct Disk {
         unsynced.append(batch)
     }
 
+    /// Puts objects in past the log, above all that is written.
+    mutating func ingest(_ records: [Record]) {
+        for record in records {
+            written[.objects][record.key] = record.value
+            durable[.objects][record.key] = record.value
+        }
+        // The log must not bring back what they have replaced.
+        var replayed = durable
+        for batch in unsynced { Self.apply(batch, to: &replayed) }
+        for record in records where replayed[.objects][record.key] != record.value {
+            unsynced[unsynced.count - 1].changes.append(
+                .put(.objects, key: record.key, value: record.value))
+        }
+    }
+
     /// Makes the first `count` unsynced batches durable and returns them.
     mutating func sync(_ count: Int) -> [Batch] {
         let synced = Array(unsynced.prefix(count))
@@ -134,12 +149,12 @@ struct Disk {
         return true
     }
 
-    /// The trees as a start would find them; nil where they cannot be read.
-    func trees(_ sharding: Sharding) -> [SumTree]? {
+    /// The trees of a share of the keys, or of all, as the log has them; nil where it cannot be read.
+    func trees(_ sharding: Sharding, share: UInt64? = nil) -> [SumTree]? {
         var trees = Array(
-            repeating: SumTree(isKnown: records.isEmpty), count: sharding.partitioning.count)
+            repeating: SumTree(isKnown: records.isEmpty && share == nil), count: sharding.partitioning.count)
         let found = scan(.trees, from: TreeLog.keysStart, to: TreeLog.keysEnd, .unlimited).records
-        for record in found {
+        for record in found where TreeLog.share(in: record.key) == share {
             guard (try? TreeLog.apply(record.value, to: &trees, sharding.partitioning)) != nil
             else { return nil }
         }
@@ -149,7 +164,7 @@ struct Disk {
     /// What a start does next: reads the trees that the last run has left.
     ///
     /// - Precondition: all is synced.
-    mutating func findTrees(_ sharding: Sharding) -> [SumTree] {
+    mutating func findTrees(_ sharding: Sharding) -> FoundTrees {
         invariant(unsynced.isEmpty, "a start finds what is not on the disk")
         let records = scan(.trees, from: TreeLog.keysStart, to: TreeLog.keysEnd, .unlimited).records
         let (trees, changes) = TreeLog.begin(

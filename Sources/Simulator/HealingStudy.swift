@@ -114,7 +114,7 @@ struct HealingCluster {
             for node in replicas { partners[Self.index(of: node)].formUnion(replicas) }
         }
         for index in planes.indices {
-            apply(.treesFound(trees), at: index)
+            apply(.treesFound(FoundTrees(whole: trees)), at: index)
             for other in partners[index].sorted() where Self.index(of: other) != index {
                 apply(.linkOpened(other), at: index)
                 apply(.knowsTrees(other, shards: 1), at: index)
@@ -213,7 +213,7 @@ struct HealingCluster {
             send(message, to: node, by: view, from: index)
         case .answer(let link, let message, _):
             send(message, to: NodeNumber(rawValue: UInt16(link.rawValue)), by: nil, from: index)
-        case .write, .reply, .heldBack, .requestSync, .tellOfHints, .describe, .horizonMoved,
+        case .bulk, .write, .reply, .heldBack, .requestSync, .tellOfHints, .describe, .horizonMoved,
             .peerTimedOut:
             break
         }

@@ -102,15 +102,14 @@ public struct MoveStudy {
         while topology.isMoving {
             figures.virtualMs += Self.stepMs
             let nowMs = figures.virtualMs
-            let filling = topology.transfers.filter { $0.stage == .filling }
-            for transfer in filling where filledAtMs[transfer] == nil {
+            let seeding = topology.transfers.filter { $0.stage == .seeding }
+            for transfer in seeding where filledAtMs[transfer] == nil {
                 let endMs = max(nowMs, busyUntilMs[transfer.newcomer] ?? 0) + Self.vnodeMs
                 (busyUntilMs[transfer.newcomer], filledAtMs[transfer]) = (endMs, endMs)
                 figures.moves += 1
             }
-            let progress = MoveProgress(
-                settledEpoch: topology.epoch,
-                verified: filling.filter { filledAtMs[$0] ?? .max <= nowMs }.map(\.partition))
+            let done = topology.transfers.filter { filledAtMs[$0] ?? 0 <= nowMs }
+            let progress = MoveProgress(settledEpoch: topology.epoch, verified: done.map(\.partition))
             if let next = topology.movingOn({ _ in progress }) { figures.logBytes += commit(next) }
         }
     }

@@ -25,7 +25,7 @@ extension NodeLoop {
                 cluster.trace.note(.storage, cluster[index].name, "drop all")
             }
             state.changes.append(change)
-        case .reply, .send, .answer, .read, .scan:
+        case .reply, .send, .answer, .read, .scan, .bulk:
             leave(effect)
         case .tellOfHints(let notice): note(notice, at: index)
         // These clients send what they have to send.
@@ -100,10 +100,45 @@ extension NodeLoop {
             let delayNs = cluster.random.durationNs(
                 upToMs: cluster.weather.loadMs * cluster[index].diskSlowness)
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
+        case .bulk(let work, _): later { $0.carryOut(work) }
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
             .heldBack:
             break
         }
+    }
+
+    /// When a worker has come to it; never if the process ends before.
+    private func later(_ work: @escaping (NodeLoop) -> Void) {
+        let delayNs = cluster.random.durationNs(
+            upToMs: cluster.weather.syncMs * cluster[index].diskSlowness)
+        cluster.plan(.due(place) { [unowned cluster, unowned process, unowned state, index, shard] in
+            work(NodeLoop(cluster: cluster, process: process, index: index, shard: shard, state: state))
+        }, inNs: delayNs)
+    }
+
+    /// The loop hears of it some time after it is done.
+    private func carryOut(_ work: BulkWork) {
+        var result = work.failure
+        switch work {
+        case .pack(var packing):
+            let disk = cluster[index].disk
+            let found = disk.scan(.objects, from: packing.start, to: packing.end, packing.limits)
+            guard !disk.hasDamage(from: packing.start, to: found.next ?? packing.end) else { break }
+            for record in found.records {
+                let (key, value) = (record.key, record.value)
+                packing.add(key: key.span, value: value.span)
+            }
+            result = packing.result(next: found.next)
+        case .load(var loading):
+            let records = loading.sift().flatMap(\.records)
+            cluster[index].disk.ingest(records)
+            for key in records.compactMap({ try? RecordKey.parseHead($0.key) }) {
+                cluster.observer?(.loaded(node: index, key))
+            }
+            // Whether or not it is there, nobody may be told.
+            if cluster[index].diskSlowness == 1 || !cluster.random.oneIn(8) { result = loading.result }
+        }
+        later { $0.apply(.bulkDone(result)) }
     }
 
     /// To who waits for it: a request on its own, or one of a client's connection.

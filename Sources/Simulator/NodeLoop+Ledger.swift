@@ -35,8 +35,9 @@ extension NodeLoop {
             else { continue }
             cluster.observer?(.hinted(node: index, key, object))
         }
+        noteDropped(effects)
         for case .write(.delete(.objects, let name)) in effects {
-            guard let key = (try? RecordKey.parseHead(name)) ?? nil,
+            guard let key = (try? RecordKey.parseHead(name)) ?? nil, isHolder(of: key),
                 let record = cluster[index].disk.records[key],
                 let object = try? Object(decoding: record)
             else { continue }
@@ -53,6 +54,20 @@ extension NodeLoop {
             cluster.ledger.note(
                 stores, by: cluster[index].number, writes: writes,
                 actorsMax: cluster.options.contextActorsMax, origin)
+        }
+    }
+
+    private func noteDropped(_ effects: [ShardEffect]) {
+        for case .write(let change) in effects {
+            if case .deleteRange(.objects, let start, _) = change {
+                let partitioning = state.topology.partitioning
+                let partition = partitioning.partition(of: RecordKey.position(of: start))
+                cluster.observer?(.dropped(node: index, partitioning.positions(of: partition)))
+            } else if case .delete(.objects, let name) = change,
+                let key = try? RecordKey.parseHead(name), !isHolder(of: key)
+            {
+                cluster.observer?(.dropped(node: index, key.position...key.position))
+            }
         }
     }
 
@@ -79,8 +94,7 @@ extension NodeLoop {
     private func isHolder(of key: ObjectKey) -> Bool {
         let shard = cluster.sharding(of: index).shard(of: key.position)
         guard let topology = cluster[index].process?.shards[shard].topology else { return false }
-        return topology.holders(of: topology.partitioning.partition(of: key.position))
-            .contains(cluster[index].number)
+        return topology.replicas(of: key).holders.contains(cluster[index].number)
     }
 
     /// The objects that a node stores as hints, and sends, of keys that it is no primary of.

@@ -29,6 +29,10 @@ enum Observation {
     case hinted(node: Int, ObjectKey, Object)
     /// A node deletes this tombstone.
     case purged(node: Int, ObjectKey, Object)
+    /// A node deletes all that it has at these positions, or a key that is only others'.
+    case dropped(node: Int, ClosedRange<Position>)
+    /// A record was put on a node's disk past its engine.
+    case loaded(node: Int, ObjectKey)
     /// A node's disk has lost the newest state of a key: with unsynced writes, or to corruption.
     case damaged(node: Int, ObjectKey, Damage.Cause)
     /// A node has given up the hints of a partition, past a bound.

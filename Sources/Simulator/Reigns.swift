@@ -26,23 +26,28 @@ struct Reigns {
         reigns.map(\.topology).filter { $0.epoch >= epoch }
     }
 
-    /// Whether the key was on its way to other replicas at any time since then.
-    func hasMoved(_ key: ObjectKey, sinceNs: UInt64) -> Bool {
-        since(sinceNs).contains {
-            $0.transfer(of: $0.partitioning.partition(of: key.position)) != nil
-        }
+    /// Whether its key was on its way to other replicas at any time since it began.
+    func hasMoved(since operation: History.Operation) -> Bool {
+        since(operation).contains { $0.replicas(of: operation.key).transfer != nil }
     }
 
-    private func since(_ timeNs: UInt64) -> [Topology] {
-        let first = reigns.lastIndex { $0.sinceNs < timeNs } ?? 0
-        return reigns[first...].map(\.topology)
+    /// Its node may not have heard of the newest one then.
+    private func since(_ operation: History.Operation?) -> [Topology] {
+        let first = reigns.lastIndex {
+            $0.sinceNs < operation?.startedNs ?? 0 && $0.topology.epoch <= operation?.epoch ?? 0
+        }
+        return reigns[(first ?? 0)...].map(\.topology)
     }
 
-    /// How few and how many replicas the key has had since then.
-    func replicaCounts(of key: ObjectKey, sinceNs: UInt64) -> ClosedRange<Int> {
-        let counts = since(sinceNs).map {
-            $0.placement.replicas(of: $0.partitioning.partition(of: key.position)).count
-        }
+    /// How few and how many replicas the key has had since an operation began; ever, for nil.
+    func replicaCounts(of key: ObjectKey, since operation: History.Operation?) -> ClosedRange<Int> {
+        let counts = since(operation).map { $0.replicas(of: key).primaries.count }
         return (counts.min() ?? 1)...(counts.max() ?? 1)
+    }
+}
+
+extension Topology {
+    func replicas(of key: ObjectKey) -> Holding.Replicas {
+        holding(of: partitioning.partition(of: key.position)).replicas(of: key.bytes)
     }
 }

@@ -40,8 +40,7 @@ struct Scans {
                 inNs: Self.standingPauseNs)
         }
         let round = ScanRound(
-            scan, replicas: { shard.rules.replicasOfScan(wanted, among: $0) },
-            own: cluster[place.node].number, shard.topology.placement
+            scan, wanted, shard.rules, own: cluster[place.node].number, shard.topology
         ) { shard.plane.canReach($0) }
         ScanTask(round, wanted, cluster, place, done: done).begin()
     }
@@ -49,7 +48,7 @@ struct Scans {
     /// Reads a page of a node's own records, on a worker.
     func scanHeld(_ scan: KeyScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
         guard let topology = cluster[place.node].process?.shards[place.shard].topology,
-            let part = scan.part(heldBy: cluster[place.node].number, in: topology.placement)
+            let part = scan.part(heldBy: cluster[place.node].number, in: topology)
         else { return done(.notHeld) }
         let delayNs = cluster.random.durationNs(
             upToMs: cluster.weather.loadMs * cluster[place.node].diskSlowness)
@@ -177,7 +176,7 @@ struct Scans {
                 .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
         }
         guard arguments != CountRound.question else { return answer(countLed(by: index).reply) }
-        guard let request = try? ScanRequest(arguments: arguments), let scan = KeyScan(request)
+        guard let scan = try? KeyScan.asked(by: arguments)
         else { return cluster.violations.append("a node asked another for what no node asks") }
         scanHeld(scan, place) { answer($0.reply) }
     }
@@ -217,10 +216,10 @@ private final class ScanTask {
     private func run(_ effects: [ScanRound.Effect]) {
         for effect in effects {
             switch effect {
-            case .read: cluster.scans.scanHeld(round.scan, place) { self.apply(.told($0)) }
+            case .read: cluster.scans.scanHeld(round.scan, place) { self.apply(.told($0, by: self.round.own)) }
             case .ask(let node, let words):
                 cluster.scans.call(words, on: Int(node.rawValue), from: place) {
-                    self.apply(.told(ScanAnswer($0)))
+                    self.apply(.told(ScanAnswer($0), by: node))
                 }
             case .look(let key):
                 let number = cluster.submit([Array("EXISTS".utf8), key], at: place.node, wanted)

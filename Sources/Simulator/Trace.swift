@@ -130,8 +130,9 @@ struct Trace {
             switch try ControlMessage(decoding: bytes) {
             case .joinRequest: return "let me join"
             case .propose(_, .join): return "propose a join"
-            case .propose(_, .setKeyspace(let prefix, let quorums)):
-                return "propose keyspace \(Text.show(prefix)): \(quorums)"
+            case .propose(_, .setKeyspace(let prefix, let quorums, let n)):
+                let replicas = n.map { " n \($0.number ?? 0)" } ?? ""
+                return "propose keyspace \(Text.show(prefix)): \(quorums)\(replicas)"
             case .propose(_, .unsetKeyspace(let prefix)):
                 return "propose no keyspace \(Text.show(prefix))"
             case .propose(_, let change): return "propose \(change)"

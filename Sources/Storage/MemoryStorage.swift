@@ -129,6 +129,13 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
+    public func ingest(_ chunks: [PackedRecords], into family: Family) throws(StorageError) {
+        var batch = WriteBatch()
+        for record in chunks.flatMap(\.records) { batch.put(record.key, record.value, in: family) }
+        try writeOrThrow(batch)
+        try sync()
+    }
+
     public func sync() throws(StorageError) {
         try withState { state throws(StorageError) in
             if let error = state.faults.syncError { throw error }

@@ -68,6 +68,9 @@ public final class RocksDBStorage: StorageEngine {
         }
         self.mark = mark
         try Self.check(mark, options)
+        for (name, _) in DataDirectory.files(options.directory, suffix: Self.draftSuffix) {
+            try DataDirectory.remove(options.directory + "/" + name)
+        }
         handles = try RocksDBHandles(options)
         let remembered = try handles.read(DirectoryWitness.key, from: .meta, mayBlock: true)
         isWitnessed = identity.map { remembered == .found($0) } ?? false

@@ -265,7 +265,11 @@ extension ControlPlane {
             }
             let waitedNs = now.monotonicNs - proposal.sinceNs
             let doubt = proposal.wasPassedOn ? "this change may still be made: " : ""
-            if authority != nil {
+            if hasDeparted(proposal.change) {
+                let reason =
+                    "a node with this id was a member, and has left: start it with an empty data-dir"
+                answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
+            } else if authority != nil {
                 guard proposal.target != raft.node else { continue }
                 if let node = livingMember(forgottenBy: proposal.change, now: now) {
                     // It may have ended a moment ago.
@@ -318,6 +322,12 @@ extension ControlPlane {
             return answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
         }
         decide(.proposed(proposal.id, proposal.change), now: now, into: &effects)
+    }
+
+    /// Whether somebody wants to join who has been a member.
+    private func hasDeparted(_ change: TopologyChange) -> Bool {
+        guard case .join(let joiner) = change else { return false }
+        return departed.contains(joiner.id) && member.topology?.member(id: joiner.id) == nil
     }
 
     /// Who is to be forgotten and is there.

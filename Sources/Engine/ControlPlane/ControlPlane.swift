@@ -18,6 +18,8 @@ public import Membership
 public struct ControlPlane: Sendable {
     /// How often `ticked` is due, in ms.
     public static let tickMs: UInt64 = 100
+    /// More than go while a proposal lives.
+    private static let departedMax = 256
 
     public enum Event: Sendable {
         /// From a member, on the link it opened.
@@ -107,6 +109,9 @@ public struct ControlPlane: Sendable {
     var pending: Topology?
     /// Here while this node asks other survivors.
     var recovery: Recovery?
+    /// The last ones that this node has seen go. What one of them has asked for while it was a
+    /// member may come to be decided only now, and must not make it one again.
+    private(set) var departed: [UniqueID] = []
 
     enum Proposer { case own, member(NodeNumber), joiner(LinkID) }
 
@@ -247,11 +252,14 @@ public struct ControlPlane: Sendable {
         _ event: MemberTopology.Event, now: Now, into effects: inout [Effect]
     ) {
         var produced: [MemberTopology.Effect] = []
+        let members = member.topology?.members ?? []
         member.apply(event, now: now, into: &produced)
         let own = member.member?.number
         for effect in produced {
             switch effect {
             case .adopt(let topology):
+                departed += members.filter { topology.member($0.number) == nil }.map(\.id)
+                departed = departed.suffix(Self.departedMax)
                 effects.append(.store(topology))
                 effects.append(.adopt(topology))
             case .acknowledge(let epoch): acknowledge(epoch, into: &effects)

@@ -3,7 +3,7 @@ public import Membership
 package import Objects
 internal import PeerProtocol
 package import Placement
-package import Records
+public import Records
 
 /// What the server asks of a data plane between events, and admins to see of it.
 extension DataPlane {
@@ -31,6 +31,11 @@ extension DataPlane {
 
     /// Whether requests are sent to the node.
     public func canReach(_ node: NodeNumber) -> Bool { scope.routing.canReach(node) }
+
+    /// Whether this node is a primary of the key, whose partition is not on its way.
+    public mutating func isSettledReplica(of key: ObjectKey) -> Bool {
+        scope.routing.isSettledReplica(of: key)
+    }
 
     /// Whether commands may be carried out, as far as it is known how far others are.
     public func isStandingSure(now: Now) -> Bool {
@@ -82,7 +87,10 @@ extension DataPlane {
 
     /// What this shard tells whoever leads the members of partitions on their way.
     public var moveProgress: MoveProgress {
-        healer.exchanges.progress(intake.coordinator, keeper, scope)
+        var progress = healer.exchanges.progress(intake.coordinator, keeper, scope)
+        let verified = mover.verified(intake.coordinator.objects, scope)
+        progress.join(MoveProgress(settledEpoch: .max, verified: verified))
+        return progress
     }
 
     /// Whether stores wait for `closeBatch`.
@@ -93,7 +101,7 @@ extension DataPlane {
     /// work that may then go on; .max for never. To be asked at the end of a pass: requests that
     /// are answered in time cost no timer.
     public var nextWakeNs: UInt64 {
-        min(min(intake.wakeNs, healer.wakeNs), min(receiver.wakeNs, deliverer.wakeNs))
+        min(min(intake.wakeNs, healer.wakeNs), min(receiver.wakeNs, deliverer.wakeNs, mover.wakeNs))
     }
 
     /// The same. Mutating, as the one below, so that the data plane is read where it is: for one

@@ -94,7 +94,7 @@ extension DataPlane {
         case .request(var request):
             request.consistency.timeoutMs = scope.patienceMs(until: waiter.deadlineNs)
             intake.begin(request, hasWaited: true, &keeper, &scope)
-        case .check, .write, .describe, .expiry, .restoration, .handoff, .tombstone, .past, .cover:
+        case .check, .write, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past, .cover:
             serve(waiter.event, slot: slot)
         }
     }
@@ -115,6 +115,7 @@ extension DataPlane {
             let own = intake.coordinator.objects.copy(slot: slot)
             inquiries.note(id, scope.routing.node, own.isUnknown ? .none : .object(own), &scope)
         case .expiry: intake.coordinator.objects.expire(slot: slot, &scope)
+        case .shedding: intake.coordinator.objects.shed(slot: slot, &scope)
         // Whoever has read it meanwhile has had it back.
         case .restoration: break
         case .handoff(let chunk): receiver.goOn(chunk, &intake.coordinator.objects, &scope)
@@ -148,7 +149,7 @@ extension DataPlane {
         case .tombstone(let task): healer.interrupt(purging: task)
         case .past(let id): healer.interrupt(settling: id, refusal, &scope)
         case .cover(let covering): scope.fail(covering)
-        case .expiry, .restoration: break
+        case .expiry, .restoration, .shedding: break
         }
     }
 
@@ -177,7 +178,7 @@ extension DataPlane {
     private mutating func rescue(_ key: ObjectKey, for waiting: [ParkedEvents.Waiter]) {
         scope.counters.corruptRecords += 1
         // If nobody can give it back, the tree must not go on speaking of it.
-        intake.coordinator.objects.trees.suspect(scope.routing.partition(of: key), scope)
+        scope.errands.append(.healing(.suspectTree(scope.routing.partition(of: key))))
         for waiter in waiting where !waiter.event.waitsForRescue {
             turnAway(waiter.event, .null, .unreadable)
         }

@@ -55,6 +55,10 @@ extension DataPlane {
         case .tree(let id, let question):
             guard intake.suspension == nil else { return scope.refuse(id, .epoch, link) }
             let asker = Healer.Asker(node: node, link: link, id: id, header: header)
+            if case .records(_, let start) = question {
+                let trees = intake.coordinator.objects.trees
+                return mover.send(from: start, to: asker, healer.exchanges, trees, &scope)
+            }
             healer.answer(question, of: asker, keeper, &intake.coordinator, &scope)
         case .hintsWanted(let id, let key):
             keeper.carryOut(.tell(link, id: id), ObjectKey(key), &scope)
@@ -93,6 +97,7 @@ extension DataPlane {
         switch kind {
         case .inquiry: inquiries.note(id, node, answer, &scope)
         case .rescue: if let rescue = rescues.note(id, node, answer, &scope) { finish(rescue) }
+        case .seed: mover.noteAnswer(answer, id, &intake.coordinator.objects, &scope)
         case .freshness, .purge, .exchange, .offer, .past:
             healer.noteAnswer(answer, to: kind, id, from: node, &intake.coordinator.objects, &scope)
         }

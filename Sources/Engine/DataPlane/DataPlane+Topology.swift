@@ -14,7 +14,8 @@ internal import Records
 extension DataPlane {
     mutating func adopt(_ topology: Topology) {
         guard topology.epoch > scope.routing.epoch, intake.suspension == nil else { return }
-        if let split = scope.split(by: topology) {
+        let split = scope.split(by: topology)
+        if let split {
             intake.coordinator.objects.split(split, scope)
             keeper.split(split, &scope)
             deliverer.split()
@@ -33,7 +34,7 @@ extension DataPlane {
             if !change.isMove { intake.coordinator.objects.noteOtherHolders() }
             intake.resume(interrupted, &keeper, &scope)
         }
-        intake.coordinator.objects.gain(change.taken, &scope)
+        mover.follow(change, isSplit: split != nil, &intake.coordinator.objects, &scope)
         healer.follow(change, &scope)
         for one in early.take() {
             receive(
@@ -79,7 +80,7 @@ extension DataPlane {
             case .request(let request): return [Arrival(request: request, atNs: waiter.sinceNs)]
             case .cover(let covering):
                 return intake.coordinator.writes.undo(covering.flight, isDropped: isFlush, &scope)
-            case .write, .check, .describe, .expiry, .restoration, .handoff, .tombstone, .past:
+            case .write, .check, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past:
                 turnAway(waiter.event, ClientError.abandoned, .epoch)
                 return []
             }

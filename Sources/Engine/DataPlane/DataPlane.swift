@@ -34,6 +34,7 @@ public struct DataPlane: Sendable {
     var inquiries = KeyInquiries()
     var early = EarlyMessages()
     var healer = Healer()
+    var mover = Mover()
 
     public init(settings: ShardSettings, topology: Topology) {
         scope = Scope(settings, Routing(node: settings.node, topology))
@@ -52,10 +53,8 @@ public struct DataPlane: Sendable {
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
-        case .scanned(let token, let outcome) where token.family == .objects:
-            healer.finishScan(token.number, outcome, &intake.coordinator.objects, &scope)
-        case .scanned(let token, let outcome):
-            deliverer.finishScan(token.number, outcome, &keeper, &scope)
+        case .scanned(let token, let outcome): finishScan(token, outcome)
+        case .bulkDone(let result): mover.finish(result, &intake.coordinator.objects, &scope)
         case .written(let batch):
             scope.batches.noteWritten(batch)
             intake.coordinator.objects.noteWritten(batch)
@@ -100,7 +99,7 @@ public struct DataPlane: Sendable {
         case .treesFound(let trees): healer.start(with: trees, &intake.coordinator.objects, &scope)
         case .gapsFound(let partitions): healer.openGaps(partitions, &scope)
         case .damageFound(let partitions, let keys):
-            for partition in partitions { intake.coordinator.objects.trees.lookOver(partition) }
+            intake.coordinator.objects.trees.each { for one in partitions { $0.lookOver(one) } }
             for key in keys { intake.coordinator.objects.restore(key, &scope) }
         case .healingChanged(let periodNs, let scrubNs, let purgeRestNs):
             healer.configure(periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &scope)
@@ -109,6 +108,14 @@ public struct DataPlane: Sendable {
         case .ticked: tick()
         }
         if !scope.errands.isEmpty || intake.transactions.isDue { finishErrands() }
+    }
+
+    private mutating func finishScan(_ token: ReadToken, _ outcome: ScanOutcome) {
+        if token.family != .objects {
+            deliverer.finishScan(token.number, outcome, &keeper, &scope)
+        } else if !mover.finishScan(token.number, outcome, &intake.coordinator.objects, &scope) {
+            healer.finishScan(token.number, outcome, &intake.coordinator.objects, &scope)
+        }
     }
 
     /// A batch is as safe now as some wait for.
@@ -137,8 +144,7 @@ public struct DataPlane: Sendable {
         healer.tick(keeper, &intake.coordinator, &scope)
         intake.goOnWithHeavyWork(&keeper, &scope)
         inquiries.tick(&scope)
-        intake.coordinator.objects.sweepMemory(scope)
-        if intake.standing.isConfirmed { intake.coordinator.objects.leaveOthers(&scope) }
+        mover.tick(isConfirmed: intake.standing.isConfirmed, &intake.coordinator.objects, &scope)
         while let rescue = rescues.popDue(&scope) { finish(rescue) }
     }
 
@@ -156,7 +162,7 @@ public struct DataPlane: Sendable {
     /// - Parameter add: gets what the batch has beside the `write`s of this pass.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         let isLate = scope.bug == .treesComeLate && scope.batches.open % 2 == 0
-        if scope.batches.hasStores, !isLate { intake.coordinator.objects.trees.close(into: add) }
+        if scope.batches.hasStores, !isLate { intake.coordinator.objects.trees.each { $0.close(into: add) } }
         return scope.batches.close()
     }
 
@@ -180,6 +186,7 @@ public struct DataPlane: Sendable {
         intake.giveUp(on: node, &scope)
         deliverer.noteLost(node, &scope)
         healer.noteLost(node, &scope)
+        mover.noteLost(node, scope)
         inquiries.noteLost(node, &scope)
         for rescue in rescues.noteLost(node) { finish(rescue) }
     }

@@ -224,8 +224,14 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case splitStrandsHints
     /// The parts of a partition that is split get each other's leaves.
     case splitMixesTrees
-    /// A key that comes with a partition is taken for new here, whatever the tree says.
-    case takesMovedForNew
+    /// Tombstones are purged while a newcomer copies what they have deleted.
+    case purgesWhileSeeding
+    /// What a newcomer has copied in bulk is not in its tree.
+    case seedsWithoutTree
+    /// A replica keeps keys whose keyspace has fewer replicas by now.
+    case shedsNothing
+    /// Stores change only the trees of all keys, and not those of keyspaces with more replicas.
+    case sharesMissStores
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.

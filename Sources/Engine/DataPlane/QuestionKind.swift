@@ -17,6 +17,8 @@ enum QuestionKind: UInt32, Sendable {
     case offer = 0xFFFF_FFFA
     /// `PastKeys`, what is held of a key by who has purged more.
     case past = 0xFFFF_FFF9
+    /// `Seeds`, for the next records of a partition.
+    case seed = 0xFFFF_FFF8
 
     /// The kind of the question that `id` names; nil where it names something else.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

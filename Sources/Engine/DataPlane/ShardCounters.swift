@@ -68,6 +68,11 @@ public struct ShardCounters: Sendable, Equatable {
     /// What other replicas had missed, and was sent.
     public var keysRepaired: UInt64 = 0
     public var bytesRepaired: UInt64 = 0
+    /// What was sent in bulk to nodes that get a partition.
+    public var keysStreamed: UInt64 = 0
+    public var bytesStreamed: UInt64 = 0
+    /// Records that were deleted here, since their keyspace has fewer replicas.
+    public var keysShed: UInt64 = 0
     /// Tombstones that all replicas had, and have deleted.
     public var tombstonesPurged: UInt64 = 0
     /// Actors of members that are gone, which contexts have lost by the same proof.

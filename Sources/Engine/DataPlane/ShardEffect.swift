@@ -14,6 +14,8 @@ public enum ShardEffect: Sendable {
     /// Read what begins at `from` and ends before `to`, off the loop, until one of the limits
     /// is reached; the token comes back in `scanned`.
     case scan(from: [UInt8], to: [UInt8], ScanLimits, ReadToken, after: Hold)
+    /// Have a worker do this; what comes of it comes back in `bulkDone`.
+    indirect case bulk(BulkWork, after: Hold)
     /// Add this to the pass's batch.
     case write(WriteBatch.Change)
     case reply(UInt64, Reply, after: Hold)

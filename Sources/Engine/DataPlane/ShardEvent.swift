@@ -14,6 +14,7 @@ public enum ShardEvent: Sendable {
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     case read(ReadToken, ReadOutcome)
     case scanned(ReadToken, ScanOutcome)
+    indirect case bulkDone(BulkResult)
     /// Every batch up to this number is in RocksDB and the page cache.
     case written(UInt64)
     /// Every batch up to this number is past an fsync.
@@ -58,7 +59,7 @@ public enum ShardEvent: Sendable {
     /// The accounts of hints that this shard's partitions have in storage: the first event.
     case hintsFound([HintAccountRecord])
     /// The trees of all partitions, as a start has found them: the next event.
-    case treesFound([SumTree])
+    case treesFound(FoundTrees)
     /// Partitions of this shard of which the node has lost something, and not got it back yet.
     case gapsFound([PartitionName])
     /// The disk has damaged blocks in these partitions, of which the other replicas are to give

@@ -41,6 +41,9 @@ public struct ShardSettings: Sendable {
     package var leafKeysMax = 32
     /// Records that are counted at once.
     package var countedMax = 256
+    /// Bytes of a partition that this node gets which are made one table file, about; 0: all comes
+    /// by comparing.
+    package var seedBytes = 4 << 20
     /// How long a tombstone stays after it was first seen, at least: longer than any request, or
     /// message, is under way.
     public var purgeRestNs: UInt64 = 60_000_000_000

@@ -13,7 +13,8 @@ extension Exchanges {
         _ id: UInt64, _ nodes: [TreeNode], span: Int, scale: Int, about partition: PartitionID,
         from peer: NodeNumber, link: LinkID, _ objects: ObjectStore, _ scope: inout Scope
     ) -> Bool {
-        guard let tree = objects.trees[partition] else {
+        let share = scope.routing.share(of: partition, with: peer)
+        guard let tree = objects.trees[partition, share] else {
             scope.refuse(id, .overloaded, link)
             return false
         }

@@ -47,6 +47,6 @@ extension Exchanges {
         }
         // What is on its way as hints is not to go twice.
         if keeper.accounts.account(pair.peer, pair.partition).records > 0 { return .hints }
-        return objects.trees[pair.partition] == nil ? .uncounted : nil
+        return objects.trees[pair] == nil ? .uncounted : nil
     }
 }

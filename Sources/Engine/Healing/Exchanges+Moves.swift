@@ -94,7 +94,7 @@ extension Exchanges {
         fillings[partition]?.toldCut.append(node)
     }
 
-    /// How far this shard is with partitions on their way.
+    /// How far this shard is with partitions on their way, as far as comparing tells.
     func progress(
         _ coordinator: Coordinator, _ keeper: HintKeeper, _ scope: Scope
     ) -> MoveProgress {

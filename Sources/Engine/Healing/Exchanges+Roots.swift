@@ -46,7 +46,7 @@ extension Exchanges {
                 !pair.isUnderWay, !pair.isRootUnequal,
                 pair.dueNs <= (pair.isVerified ? soonNs : nowNs),
                 obstacle(pair, keeper, objects, scope) == nil,
-                let tree = objects.trees[pair.partition]
+                let tree = objects.trees[pair]
             else { continue }
             let mark = tree.total.mark(salt: id, isLeaf: false)
             roots.append(PartitionRoot(partition: pair.partition.rawValue, mark: mark))
@@ -95,7 +95,7 @@ extension Exchanges {
             let partition = PartitionID(rawValue: root.partition)
             guard let pair = index(of: partition, peer),
                 scope.routing.acceptsHealing(header, of: partition),
-                let tree = objects.trees[partition],
+                let tree = objects.trees[pairs[pair]],
                 !scope.bug.differs(
                     tree.total.mark(salt: id, isLeaf: false) != root.mark, tree.total)
             else {

@@ -1,5 +1,6 @@
 internal import AntiEntropy
 internal import Essentials
+internal import Membership
 internal import PeerProtocol
 internal import Placement
 internal import Records
@@ -85,7 +86,7 @@ struct Exchanges: Sendable {
         if othersFirstNs == 0 { othersFirstNs = scope.now.monotonicNs + Self.hurryNs }
         follow(&scope)
         guard !pairs.isEmpty else { return }
-        tickFillings(keeper, objects.trees, &scope)
+        tickFillings(keeper, objects.trees.whole, &scope)
         let nowNs = scope.now.monotonicNs
         for flight in flights where flight.deadlineNs <= nowNs { fail(flight.id, &scope) }
         for round in rounds where round.deadlineNs <= nowNs { fail(round.id, &scope) }
@@ -135,15 +136,16 @@ struct Exchanges: Sendable {
             let holders = scope.routing.holders(of: partition)
             guard holders.contains(scope.routing.node) else { continue }
             for peer in holders where peer != scope.routing.node {
+                let share = scope.routing.share(of: partition, with: peer)
                 let index = known[first...].prefix { $0.partition == partition }
-                    .firstIndex { $0.peer == peer }
+                    .firstIndex { $0.peer == peer && $0.share == share }
                 if let index {
                     places[index] = pairs.count
                     pairs.append(known[index])
                     continue
                 }
                 let nowNs = scope.now.monotonicNs
-                pairs.append(ReplicaPair(partition: partition, peer: peer, sinceNs: nowNs))
+                pairs.append(ReplicaPair(partition: partition, peer: peer, share: share, sinceNs: nowNs))
                 hurry(pairs.count - 1, nowNs)
                 let isFilled = scope.routing.transfer(of: partition) != nil
                 if isFilled || scope.routing.gaps.contains(partition) {
@@ -252,12 +254,12 @@ struct Exchanges: Sendable {
             read(index, from: start(of: run[0], flight, scope), to: end, &objects, &scope)
         case .end(let outcome):
             noteCaughtUp(index, &scope)
-            finish(flight, outcome, &objects.trees, &scope)
+            finish(flight, outcome, &scope)
         }
     }
 
     private mutating func finish(
-        _ flight: Flight, _ outcome: Exchange.Outcome, _ trees: inout Trees, _ scope: inout Scope
+        _ flight: Flight, _ outcome: Exchange.Outcome, _ scope: inout Scope
     ) {
         switch outcome {
         case .same:
@@ -267,7 +269,7 @@ struct Exchanges: Sendable {
         case .repaired:
             let partition = flight.replicas.partition
             pairs[flight.pair].noteTry()
-            if pairs[flight.pair].suspectsTree { trees.suspect(partition, scope) }
+            if pairs[flight.pair].suspectsTree { scope.errands.append(.healing(.suspectTree(partition))) }
             let pauseNs = pairs[flight.pair].pauseNs(
                 from: Self.restNs,
                 to: isAwaited(flight.pair, scope)
@@ -277,10 +279,10 @@ struct Exchanges: Sendable {
     }
 
     private mutating func compare(
-        _ index: Int, _ runs: [Range<Int>], _ trees: Trees, _ scope: inout Scope
+        _ index: Int, _ runs: [Range<Int>], _ trees: Forest, _ scope: inout Scope
     ) {
         let (flight, scale) = (flights[index], flights[index].exchange.scale)
-        guard let tree = trees[flight.replicas.partition] else {
+        guard let tree = trees[pairs[flight.pair]] else {
             return end(flight.id, inNs: Self.againNs, &scope)
         }
         let nodes = runs.map { run in
@@ -316,7 +318,7 @@ struct Exchanges: Sendable {
         guard let index = flights.firstIndex(where: { $0.id == id }),
             case .comparing = flights[index].stage
         else { return }
-        guard let tree = objects.trees[flights[index].replicas.partition] else {
+        guard let tree = objects.trees[pairs[flights[index].pair]] else {
             return end(id, inNs: Self.restNs, &scope)
         }
         let known = flights[index].exchange.differingCount
@@ -394,7 +396,8 @@ struct Exchanges: Sendable {
     ) {
         guard from.lexicographicallyPrecedes(to) else {
             // A damaged record that was given back leaves the tree in doubt, and is seldom alone.
-            let tree = objects.trees.estimate(of: flights[index].replicas.partition)
+            let pair = pairs[flights[index].pair]
+            let tree = objects.trees.estimate(of: pair.partition, pair.share)
             flights[index].exchange.noteKeys(tree)
             return carryOutStep(index, &objects, &scope)
         }
@@ -429,7 +432,7 @@ struct Exchanges: Sendable {
         let (flight, end) = (flights[index], next ?? to)
         let segments = segments(of: run, from: from, to: end, flight, scope)
         let (digests, offered) = scope.digest(
-            records, in: segments, scale: flight.exchange.scale, salt: id)
+            records.filter(by: pairs[flight.pair].share), in: segments, scale: flight.exchange.scale, salt: id)
         flights[index].stage = .offering(offered, next: end, to: to)
         let comparison: KeyComparison =
             flight.lead != nil ? .behind : insists(flight, scope) ? .insisting : .usual

@@ -39,11 +39,11 @@ struct Healer: Sendable {
     // MARK: The start
 
     mutating func start(
-        with trees: [SumTree], _ objects: inout ObjectStore, _ scope: inout Scope
+        with trees: FoundTrees, _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
-        objects.start(with: trees)
+        objects.start(with: trees, &scope)
         for partition in scope.routing.partitioning.all { objects.passCut(of: partition, &scope) }
-        freshness.begin(objects.trees.inUse, &exchanges, &scope)
+        freshness.begin(objects.trees.whole.inUse, &exchanges, &scope)
     }
 
     /// This node has lost something of the partitions: see `Gaps`.
@@ -74,11 +74,11 @@ struct Healer: Sendable {
     ) {
         offers.tick(&scope)
         exchanges.tick(keeper, offers, &coordinator.objects, &scope)
-        freshness.tick(&exchanges, coordinator.objects.trees, &scope)
+        freshness.tick(&exchanges, coordinator.objects.trees.whole, &scope)
         purges.tick(keeper, coordinator.writes, &exchanges, &coordinator.objects, &scope)
         participant.tick(&coordinator.objects, &scope)
         treesWakeNs = .max
-        coordinator.objects.trees.tick(&treesWakeNs, &scope)
+        coordinator.objects.trees.each { $0.tick(&treesWakeNs, &scope) }
     }
 
     /// See `ShardEvent.healingChanged`.
@@ -112,7 +112,7 @@ struct Healer: Sendable {
     /// Whether the others have given back what the disk had lost of the partition by then: all of
     /// it was read since, and was found the same at each of them afterwards.
     func isWhole(
-        _ partition: PartitionID, sinceNs: UInt64, _ trees: Trees, _ scope: Scope
+        _ partition: PartitionID, sinceNs: UInt64, _ trees: Forest, _ scope: Scope
     ) -> Bool {
         guard scope.routing.holds(partition) else { return true }
         guard let readNs = trees.lookedOverNs(partition), readNs.lowerBound >= sinceNs,
@@ -124,9 +124,9 @@ struct Healer: Sendable {
     // MARK: Peers that come and go
 
     /// The node, which has so many loops, can be asked about trees.
-    mutating func meet(_ node: NodeNumber, _ shards: Int, _ trees: Trees, _ scope: inout Scope) {
+    mutating func meet(_ node: NodeNumber, _ shards: Int, _ trees: Forest, _ scope: inout Scope) {
         exchanges.partners[node] = max(shards, 1)
-        freshness.ask(node, trees, &scope)
+        freshness.ask(node, trees.whole, &scope)
     }
 
     mutating func close(_ node: NodeNumber) { exchanges.partners[node] = nil }
@@ -205,8 +205,8 @@ struct Healer: Sendable {
             participant.begin(tombstones, cutMs: nil, id, for: .peer(link), &objects, &scope)
         case .purge(_, let cutMs, let tombstones):
             participant.begin(tombstones, cutMs: cutMs, id, for: .peer(link), &objects, &scope)
-        // Any member answers these.
-        case .roots, .hints, .cut: break
+        // Any member answers the first three; the last is `Mover`'s.
+        case .roots, .hints, .cut, .records: break
         }
     }
 
@@ -242,7 +242,7 @@ struct Healer: Sendable {
         case (.offer, .handedOver): offers.noteHandedOver(id, isTaken: true, &scope)
         case (.offer, .refused): offers.noteHandedOver(id, isTaken: false, &scope)
         case (.past, _): pastKeys.note(id, answer, &objects, &scope)
-        case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _): break
+        case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _), (.seed, _): break
         }
     }
 
@@ -297,14 +297,14 @@ struct Healer: Sendable {
             closeGaps(of: [partition], &scope)
         case .caughtUp(let partition, let cutMs):
             objects.moveCut(of: partition, to: cutMs, &scope)
-            freshness.end(partition, &exchanges, &scope)
+            freshness.noteCaughtUp(partition, cutMs: cutMs, &exchanges, &scope)
         case .settlePast(let keys, let lead, let exchange):
             pastKeys.begin(keys, lead, exchange: exchange, &scope)
         case .pastSettled(let exchange, let isWhole):
             exchanges.noteSettled(exchange, isWhole: isWhole, &objects, &scope)
         case .purgeAnswered(let id, let refused):
             purges.note(id, refused, by: scope.routing.node, &participant, &objects, &scope)
-        case .suspectTree(let partition): objects.trees.suspect(partition, scope)
+        case .suspectTree(let partition): objects.trees.each { $0.suspect(partition, scope) }
         case .readAnew(let partition): objects.readAnew(partition, scope)
         case .lookedOver(let partition): exchanges.doubt(partition, nowNs)
         case .departedFound(let partition): purges.noteDeparted(in: partition, isNews: false)

@@ -22,7 +22,7 @@ public struct HealingStatus {
     /// What is left of deleted keys, and who holds it back.
     public var purgeFigures: PurgeFigures {
         var figures = PurgeFigures()
-        figures.tombstones = coordinator.objects.trees.tombstoneCount
+        figures.tombstones = coordinator.objects.trees.whole.tombstoneCount
         figures.ageNs = healer.purges.ageNs(nowNs: scope.now.monotonicNs)
         for (_, obstacle) in healer.purges.heldBack { figures.add(obstacle.node, obstacle.reason) }
         return figures
@@ -45,9 +45,9 @@ public struct HealingStatus {
         scope.routing.gaps.contains(scope.routing.partitioning.partition(of: position))
     }
 
-    /// Nil as long as the tree is not known.
-    package func root(of partition: PartitionID) -> KeySum? {
-        coordinator.objects.trees[partition]?.total
+    /// Of the keys that both keep; nil as long as the tree is not known.
+    package func root(of partition: PartitionID, with peer: NodeNumber) -> KeySum? {
+        coordinator.objects.trees[partition, scope.routing.share(of: partition, with: peer)]?.total
     }
 
     /// Whether each other replica of this shard's partitions was found to hold the same since then.

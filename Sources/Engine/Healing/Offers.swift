@@ -1,6 +1,7 @@
 internal import AntiEntropy
 internal import Causality
 internal import Essentials
+internal import Membership
 internal import Objects
 internal import PeerProtocol
 internal import Placement
@@ -16,6 +17,7 @@ struct Offers: Sendable {
         let node: NodeNumber
         let link: LinkID
         let replicas: ReplicaSet
+        let share: KeyShare?
         let comparison: KeyComparison
         let scale: Int
         let digests: SegmentDigests
@@ -112,7 +114,8 @@ struct Offers: Sendable {
         }
         offers.append(
             Offer(
-                id: id, node: node, link: link, replicas: replicas, comparison: comparison,
+                id: id, node: node, link: link, replicas: replicas,
+                share: scope.routing.share(of: replicas.partition, with: node), comparison: comparison,
                 scale: scale, digests: digests,
                 deadlineNs: scope.now.monotonicNs + Exchanges.timeoutNs,
                 stage: .waiting(from: from, to: to)))
@@ -161,7 +164,7 @@ struct Offers: Sendable {
         }
         scope.pay(for: records)
         let (own, held) = scope.digest(
-            records, in: offer.digests.indices, scale: offer.scale, salt: offer.id)
+            records.filter(by: offer.share), in: offer.digests.indices, scale: offer.scale, salt: offer.id)
         let difference = offer.digests.compare(with: own, insists: offer.comparison != .usual)
         scope.pacer.noteCompared(keys: held.count - difference.missed.count)
         var wanted = difference.wanted

@@ -79,6 +79,13 @@ struct PurgeParticipant: Sendable {
             }
             let tombstone = task.tombstones[task.next]
             let key = ObjectKey(tombstone.key)
+            guard !scope.routing.isTiered || scope.routing.replicas(of: key).isStoredHere else {
+                // This replica has no say, and is not behind for having missed it.
+                let partition = scope.routing.partition(of: key)
+                if let cutMs = task.cutMs { objects.moveCut(of: partition, to: cutMs, &scope) }
+                task.next += 1
+                continue
+            }
             guard let slot = objects.find(key, &scope) else {
                 tasks[number] = task
                 if !objects.park(.tombstone(number), for: key, &scope) { interrupt(number) }

@@ -1,6 +1,7 @@
 internal import AntiEntropy
 internal import Causality
 internal import Essentials
+internal import Membership
 internal import Objects
 internal import PeerProtocol
 internal import Placement
@@ -143,7 +144,10 @@ struct Purges: Sendable {
         let stepNs = settings.purgeRestNs / UInt64(scope.routing.partitioning.count)
         led = scope.routing.partitioning.all.compactMap { partition in
             guard scope.isOfThisShard(partition),
-                scope.routing.primaries(of: partition).first == scope.routing.node
+                scope.routing.primaries(of: partition).first == scope.routing.node,
+                // Who copies it now may have a value whose tombstone it would never see.
+                scope.routing.transfer(of: partition)?.stage != .seeding
+                    || scope.bug == .purgesWhileSeeding
             else { return nil }
             return (partition, scope.now.monotonicNs + UInt64(partition.index) * stepNs)
         }
@@ -156,7 +160,7 @@ struct Purges: Sendable {
     private mutating func begin(
         _ partition: PartitionID, _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
-        guard let tree = objects.trees[partition] else { return }
+        guard let tree = objects.trees.whole[partition] else { return }
         let (nowNs, hasTombstones) = (scope.now.monotonicNs, tree.total.tombstones > 0)
         waitingSinceNs[partition] = hasTombstones ? waitingSinceNs[partition] ?? nowNs : nil
         if tree.total.count == 0 { departedFrom[partition] = nil }
@@ -246,7 +250,7 @@ struct Purges: Sendable {
         _ index: Int, from: [UInt8], _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
         let round = rounds[index]
-        let run = nextRun(of: round, from: from, objects.trees, scope)
+        let run = nextRun(of: round, from: from, objects.trees.whole, scope)
         guard let run, round.end.isEmpty || run.from.lexicographicallyPrecedes(round.end) else {
             return finishReading(index, &scope)
         }

@@ -1,4 +1,6 @@
+internal import AntiEntropy
 internal import Essentials
+internal import Membership
 internal import Placement
 
 /// One partition and one of its other replicas: when both were last found to hold the same, and
@@ -21,6 +23,8 @@ struct ReplicaPair: Sendable {
 
     private(set) var partition: PartitionID
     let peer: NodeNumber
+    /// The keys that both keep; nil for all.
+    let share: KeyShare?
     /// Since when they are compared here.
     let sinceNs: UInt64
     /// When they are compared next.
@@ -42,9 +46,10 @@ struct ReplicaPair: Sendable {
     /// Questions in a row that were refused for another topology.
     private var lags = 0
 
-    init(partition: PartitionID, peer: NodeNumber, sinceNs: UInt64) {
+    init(partition: PartitionID, peer: NodeNumber, share: KeyShare? = nil, sinceNs: UInt64) {
         self.partition = partition
         self.peer = peer
+        self.share = share
         self.sinceNs = sinceNs
     }
 
@@ -138,4 +143,9 @@ struct ReplicaPair: Sendable {
             equalNs: equalNs > 0 ? equalNs : nil, sinceNs: sinceNs,
             differsNs: differsNs > 0 ? differsNs : nil, obstacle: reason, work: work)
     }
+}
+
+extension Forest {
+    /// What the pair is compared by; nil as long as it is not known.
+    subscript(pair: ReplicaPair) -> SumTree? { self[pair.partition, pair.share] }
 }

@@ -91,7 +91,8 @@ struct HintDeliverer: Sendable {
         var first = delivery.partition
         while let partition = keeper.accounts.next(delivery.target, from: first) {
             // A partition that has moved on to nodes which are away waits; the others go.
-            guard destination(of: delivery.target, partition, &scope) != nil else {
+            let replicas = scope.routing.replicas(of: partition)
+            guard destination(of: delivery.target, replicas, scope) != nil else {
                 first = partition.index + 1
                 continue
             }
@@ -134,9 +135,8 @@ struct HintDeliverer: Sendable {
     /// lost for good, to the first other one; nil when nobody can be reached. To this node, where
     /// nobody else keeps the keys.
     private func destination(
-        of target: NodeNumber, _ partition: PartitionID, _ scope: inout Scope
+        of target: NodeNumber, _ replicas: ReplicaSet, _ scope: Scope
     ) -> NodeNumber? {
-        let replicas = scope.routing.replicas(of: partition)
         if replicas.holderPlace(of: target) != nil, !scope.routing.isLost(target) {
             return scope.routing.canReach(target) ? target : nil
         }
@@ -165,10 +165,11 @@ struct HintDeliverer: Sendable {
         deliveries[index].next = next
         if next == nil { deliveries[index].partition = scan.partition.index + 1 }
         if !records.isEmpty {
-            guard let destination = destination(of: target, scan.partition, &scope) else {
+            let lots = lots(of: records, for: target, scan.partition, &scope)
+            guard !lots.isEmpty || scope.routing.isTiered else {
                 return breakOff(index, hasFailed: false, nowNs)
             }
-            send(records, scan, to: destination, index, &keeper, &scope)
+            for lot in lots { send(lot.records, scan, to: lot.destination, index, &keeper, &scope) }
         } else if scan.isFromStart, next == nil, scan.since == keeper.changes.last {
             // The account says otherwise, and is wrong.
             var account = keeper.accounts.account(target, scan.partition)
@@ -176,6 +177,29 @@ struct HintDeliverer: Sendable {
             keeper.keep(account, of: target, scan.partition, &scope)
         }
         readNext(index, &keeper, &scope)
+    }
+
+    /// The records of a chunk by whom they go to: keys with another n have other replicas. Those for
+    /// which nobody can be reached are left out.
+    private func lots(
+        of records: [Record], for target: NodeNumber, _ partition: PartitionID, _ scope: inout Scope
+    ) -> [(destination: NodeNumber, records: [Record])] {
+        let whole = scope.routing.replicas(of: partition)
+        guard scope.routing.isTiered else {
+            return destination(of: target, whole, scope).map { [($0, records)] } ?? []
+        }
+        var lots: [(destination: NodeNumber, records: [Record])] = []
+        for record in records {
+            let key = try? HintRecord.parseKey(record.key)
+            let replicas = key.map { scope.routing.replicas(of: $0) } ?? whole
+            guard let node = destination(of: target, replicas, scope) else { continue }
+            if let index = lots.firstIndex(where: { $0.destination == node }) {
+                lots[index].records.append(record)
+            } else {
+                lots.append((node, [record]))
+            }
+        }
+        return lots
     }
 
     /// Leaves out what is left of a partition that the disk does not give: it must not hold up the

@@ -106,7 +106,6 @@ struct IncomingHandoff: InFlight {
     /// The entry that is next.
     var next = 0
     var refused: [HandoffRefusal] = []
-    var run = FreshRun()
     /// The batch that holds the last of the stores.
     var batch: UInt64 = 0
 

@@ -83,7 +83,7 @@ struct HintReceiver: Sendable {
                 handoff.refuse(.notReplica)
                 continue
             }
-            guard let slot = objects.find(key, in: &handoff.run, &scope) else {
+            guard let slot = objects.find(key, &scope) else {
                 suspend(handoff, chunk)
                 if !objects.park(.handoff(chunk), for: key, &scope) {
                     interrupt(chunk, .overloaded, &scope)
@@ -105,7 +105,6 @@ struct HintReceiver: Sendable {
                 handoff.refuse(refusal)
                 continue
             }
-            objects.extend(&handoff.run, slot: slot)
             if handoff.isHint { scope.counters.hintsTaken += 1 }
             handoff.batch = max(handoff.batch, objects.cache[slot].batch)
             handoff.next += 1

@@ -236,10 +236,21 @@ public struct Pacer: Sendable {
         if !isAlone { spend(max(0, keys) * Self.comparisonCost) }
     }
 
-    /// So many records were sent to fill a replica beside which all others are there. That can wait
-    /// as well.
+    /// So many records were sent one by one, to fill a replica beside which all others are there.
+    /// That can wait as well.
     mutating func noteMoved(records: Int) {
         if !isAlone { spend(records * Self.movingCost) }
+    }
+
+    /// So many records go past the loop, in bulk, to fill a replica or as one. With nobody to
+    /// disturb that is at full speed from the start, since it keeps no pass waiting.
+    mutating func noteStreamed(bytes: Int, records: Int) {
+        spend(isAlone ? bytes * rate / max(1, settings.rateMax) : bytes + records * Self.recordCost)
+    }
+
+    /// Bytes of such records that are sent at once: what some 30 ms allow.
+    var chunkBytes: Int {
+        min(max((isAlone ? settings.rateMax : rate / 4) / 32, 4 << 10), 512 << 10)
     }
 
     /// A pause of work that is not paid by the byte, lengthened as the level demands: at most

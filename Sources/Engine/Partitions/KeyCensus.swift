@@ -18,7 +18,10 @@ public struct KeyCensus: Sendable {
     public mutating func add(_ record: [UInt8]) {
         guard var object = try? Object(decoding: record) else { return }
         object.dropEntries(upTo: flushed)
-        let lifetime = object.lifetime
+        add(object.lifetime)
+    }
+
+    mutating func add(_ lifetime: Lifetime) {
         if lifetime != .over { live += 1 }
         if case .until(let deadlineMs) = lifetime { deadlines.add(at: deadlineMs) }
     }

@@ -4,7 +4,7 @@ internal import PeerProtocol
 internal import Placement
 internal import Replication
 
-/// Who keeps the keys of one partition, in which role, and since when.
+/// Who keeps those keys of one partition that have the same n, in which role, and since when.
 ///
 /// A request keeps the set that it began with, and counts answers by the places in it. So another
 /// placement ends the requests of those partitions that it changes, and of no others.
@@ -42,17 +42,21 @@ final class ReplicaSet: Sendable {
     /// Reads ask no fallback from this place on.
     private let readableEnd: Int
 
+    /// - Parameter count: of the partition's replicas, so many keep the keys; the others are their
+    ///   first fallbacks.
     init(
         of partition: PartitionID, in table: PlacementTable, _ transfer: Transfer? = nil,
-        by view: PlacementView, for node: NodeNumber, hasGap: Bool = false
+        primaries count: Int = .max, by view: PlacementView, for node: NodeNumber, hasGap: Bool = false
     ) {
         self.partition = partition
         positions = table.partitioning.positions(of: partition)
         self.hasGap = hasGap
         self.view = view
-        let row = Array(table.replicas(of: partition))
+        let row = Array(table.replicas(of: partition).prefix(count))
         let companion = transfer?.companion
-        let fallbacks = table.fallbacks(of: partition, count: Self.fallbacksMax)
+        let later = table.replicas(of: partition).dropFirst(count)
+        let fallbacks = (later + table.fallbacks(of: partition, count: Self.fallbacksMax))
+            .prefix(Self.fallbacksMax)
         primaries = row.count
         holders = row.count + (companion == nil ? 0 : 1)
         nodes = row + [companion].compactMap(\.self) + fallbacks.filter { $0 != companion }

@@ -18,13 +18,20 @@ struct Routing: Sendable {
     private var table: PlacementTable
     /// Partitions on their way to other replicas. Ascending.
     private(set) var transfers: [Transfer]
-    private var isPaused: Bool
+    private(set) var isPaused: Bool
+    private var tiers: Tiers
+    /// Whether some keys may be kept by fewer nodes than their partition has.
+    private(set) var isTiered = false
+    /// What is kept at each place of a partition; empty where all is at all.
+    private var sharesByPlace: [KeyShare?] = []
     /// See `Topology.fences`.
     private var fences: [UInt64]
     private var splitEpoch: UInt64
     /// By partition; made when they are first asked for, since to look for fallbacks takes
     /// microseconds.
     private var sets: [ReplicaSet?]
+    /// The same of keys that have fewer replicas. Looked up and never iterated.
+    private var narrowSets: [NarrowKeys: ReplicaSet] = [:]
     private(set) var gaps = Gaps()
     /// Those that were given up: nobody waits for what only they have. Ascending.
     private var lost: [NodeNumber]
@@ -46,6 +53,23 @@ struct Routing: Sendable {
         fences = topology.fences
         splitEpoch = topology.splitEpoch
         sets = Array(repeating: nil, count: table.partitioning.count)
+        tiers = topology.tiers
+        findShares()
+    }
+
+    /// Those of a partition that have so many replicas, and are to have so many.
+    private struct NarrowKeys: Hashable {
+        let partition: PartitionID
+        let count: Int
+        let next: Int
+    }
+
+    private mutating func findShares() {
+        isTiered = tiers.divide(table.replicaCount)
+        narrowSets = [:]
+        let stored = tiers.stored
+        sharesByPlace =
+            stored.least < table.replicaCount ? (0..<table.replicaCount).map(stored.share) : []
     }
 
     /// Whose requests another topology ends.
@@ -62,6 +86,9 @@ struct Routing: Sendable {
         var given: [PartitionID] = []
         /// Partitions whose keys this node is to keep, and did not. Ascending.
         var taken: [PartitionID] = []
+        /// Whether it is to keep more keys of a partition that it has, or fewer.
+        var widens = false
+        var narrows = false
         /// Whether somebody is no member any more.
         var hasDepartures = false
 
@@ -88,6 +115,7 @@ struct Routing: Sendable {
         fences = fences.flatMap { repeatElement($0, count: split.partCount) }
         splitEpoch = topology.splitEpoch
         sets = Array(repeating: nil, count: fences.count)
+        narrowSets = [:]
         gaps.split(split)
     }
 
@@ -102,14 +130,21 @@ struct Routing: Sendable {
             return holders(of: $0).contains(node) && !after.contains(node)
         }
         for partition in given { isChanged[partition.index] = true }
-        let taken = topology.transfers.filter { $0.companion == node }.map(\.partition)
-            .filter { !holders(of: $0).contains(node) }
+        let seeded = transfers.filter { $0.stage == .seeding && $0.newcomer == node }
+        let taken = Set((topology.transfers + seeded).map(\.partition)).sorted().filter {
+            !holds($0) && topology.holders(of: $0).contains(node)
+        }
+        let partial = topology.transfers.filter {
+            $0.kind != .whole && $0 != transfer(of: $0.partition)
+        }
         let departedCount = departed.count
         departed = topology.departed
         let change = Change(
             isFlush: stamp > flushStamp, isEmpty: !isChanged.contains(true),
             partitioning: after.partitioning, partitions: isChanged,
             isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken,
+            widens: partial.contains { $0.stage == .announced && $0.newcomer == node },
+            narrows: partial.contains { $0.stage == .dropping && $0.leaver == node },
             hasDepartures: departed.count > departedCount)
         transfers = topology.transfers
         isPaused = topology.plan?.state == .paused
@@ -121,6 +156,8 @@ struct Routing: Sendable {
         table = after
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
+        tiers = topology.tiers
+        findShares()
         return change
     }
 
@@ -144,12 +181,55 @@ struct Routing: Sendable {
 
     mutating func replicas(of partition: PartitionID) -> ReplicaSet {
         if let known = sets[partition.index] { return known }
-        let view = PlacementView(epoch: epoch, fence: fences[partition.index])
-        let found = ReplicaSet(
-            of: partition, in: table, transfer(of: partition), by: view, for: node,
-            hasGap: gaps.contains(partition))
+        let found = makeSet(partition, holding(of: partition).replicas)
         sets[partition.index] = found
         return found
+    }
+
+    @inline(__always)
+    mutating func replicas(of key: ObjectKey) -> ReplicaSet {
+        isTiered ? narrowReplicas(of: key) : replicas(of: partition(of: key))
+    }
+
+    private mutating func narrowReplicas(of key: ObjectKey) -> ReplicaSet {
+        let count = tiers.counts.count(of: key.bytes)
+        let keys = NarrowKeys(
+            partition: partition(of: key), count: count,
+            next: tiers.next?.count(of: key.bytes) ?? count)
+        if let known = narrowSets[keys] { return known }
+        let found = makeSet(
+            keys.partition, holding(of: keys.partition).replicas(count, next: keys.next))
+        narrowSets[keys] = found
+        return found
+    }
+
+    private func makeSet(_ partition: PartitionID, _ replicas: Holding.Replicas) -> ReplicaSet {
+        ReplicaSet(
+            of: partition, in: table, replicas.transfer, primaries: replicas.primaries.count,
+            by: PlacementView(epoch: epoch, fence: fences[partition.index]), for: node,
+            hasGap: gaps.contains(partition))
+    }
+
+    private func holding(of partition: PartitionID) -> Holding {
+        Holding(row: table.replicas(of: partition), transfer(of: partition), tiers)
+    }
+
+    /// All that some replica keeps of a partition, short of all its keys.
+    var shares: [KeyShare] {
+        sharesByPlace.compactMap(\.self).reduce(into: []) { if $0.last != $1 { $0.append($1) } }
+    }
+
+    /// The keys of the partition that this node and `peer` both keep, or get; nil for all.
+    func share(of partition: PartitionID, with peer: NodeNumber) -> KeyShare? {
+        sharesByPlace.isEmpty ? nil : sharesByPlace[depth(of: partition, with: peer)]
+    }
+
+    /// The first place at which no more is kept than that: the lower, the more both have in common.
+    func depth(of partition: PartitionID, with peer: NodeNumber) -> Int {
+        guard !sharesByPlace.isEmpty else { return 0 }
+        let holding = holding(of: partition)
+        let place = max(holding.place(of: node) ?? 0, holding.place(of: peer) ?? 0)
+        return sharesByPlace.firstIndex(of: sharesByPlace[place]) ?? place
     }
 
     /// The partition's way to other replicas, where it is on one.
@@ -182,22 +262,30 @@ struct Routing: Sendable {
             + [transfer(of: partition)?.companion].compactMap(\.self)
     }
 
-    /// Whether this node is one of them.
+    mutating func isSettledReplica(of key: ObjectKey) -> Bool {
+        let partition = partition(of: key)
+        return table.place(of: node, in: partition) != nil
+            && (transfers.isEmpty || transfer(of: partition) == nil)
+            && (!isTiered || narrowReplicas(of: key).isHeldHere)
+    }
+
+    /// Whether this node keeps any of them.
     func holds(_ partition: PartitionID) -> Bool {
         table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node
     }
 
     /// What replicas go by that compare the partition: while it is filled, who had not heard of its
-    /// way is refused by all that are compared. So is who means another arc of the ring by it.
+    /// way is refused by all that are compared. So is who means another arc of the ring by it, or
+    /// other keys; and who would purge while it is seeded.
     func healingView(of partition: PartitionID) -> PlacementView {
         var fence = max(fences[partition.index], splitEpoch)
-        if let transfer = transfer(of: partition), transfer.stage == .filling {
+        if let transfer = transfer(of: partition),
+            transfer.stage == .filling || transfer.stage == .seeding || transfer.kind != .whole
+        {
             fence = max(fence, transfer.since)
         }
         return PlacementView(epoch: epoch, fence: fence)
     }
-
-    mutating func replicas(of key: ObjectKey) -> ReplicaSet { replicas(of: partition(of: key)) }
 
     /// Every node that holds anything, ascending.
     var holders: [NodeNumber] { table.members }
@@ -228,6 +316,7 @@ struct Routing: Sendable {
             gaps.open(partition)
             sets[partition.index] = nil
         }
+        narrowSets = [:]
     }
 
     /// `other` holds what this node does.
@@ -247,7 +336,7 @@ struct Routing: Sendable {
         guard holders.contains(node) else { return [] }
         let transfer = transfer(of: partition)
         // Who is still to get it has nothing to tell.
-        let newcomer = transfer?.stage == .serving ? nil : transfer?.newcomer
+        let newcomer = transfer?.stage == .serving ? nil : transfer?.companion
         return holders.filter { $0 != node && $0 != newcomer && !lost.contains($0) }
     }
 
@@ -259,12 +348,21 @@ struct Routing: Sendable {
         return transfer?.stage == .filling && transfer?.newcomer == node
     }
 
+    /// Whether the key's partition is being copied to this node past its memory.
+    @inline(__always)
+    func isSeeding(_ key: ObjectKey) -> Bool {
+        guard !transfers.isEmpty, let transfer = transfer(of: partition(of: key)) else {
+            return false
+        }
+        return transfer.stage == .seeding && transfer.newcomer == node
+    }
+
     /// Whether the partition had a gap, and nothing is missing of it any more, as far as anybody
     /// can tell.
     mutating func closeGap(of partition: PartitionID) -> Bool {
         guard gaps.contains(partition) else { return false }
         let isClosed = gaps.close(partition, others: others(of: partition))
-        if isClosed { sets[partition.index] = nil }
+        if isClosed { (sets[partition.index], narrowSets) = (nil, [:]) }
         return isClosed
     }
 

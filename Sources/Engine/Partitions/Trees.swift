@@ -1,5 +1,6 @@
 internal import AntiEntropy
 internal import Essentials
+internal import Membership
 internal import Placement
 internal import Records
 
@@ -22,6 +23,8 @@ struct Trees: Sendable {
     /// Numbers below are those of what a start writes.
     static let numbersStart: UInt64 = 1 << 20
 
+    /// The keys that they speak of; nil for all that are stored.
+    let share: KeyShare?
     /// By partition.
     private var trees: [SumTree] = []
     private var partitioning: Partitioning
@@ -60,8 +63,12 @@ struct Trees: Sendable {
     private var lookingSinceNs: UInt64?
     /// From when to when such partitions were read last. Looked up and never iterated.
     private var lookedOver: [PartitionID: ClosedRange<UInt64>] = [:]
+    /// Partitions into which records are put past the loop: nothing can be counted there meanwhile.
+    /// Looked up and never iterated.
+    private var sealed: Set<PartitionID> = []
 
-    init(_ partitioning: Partitioning, loop: Int, loops: Int) {
+    init(_ partitioning: Partitioning, loop: Int, loops: Int, share: KeyShare? = nil) {
+        self.share = share
         self.partitioning = partitioning
         self.loop = loop
         own = partitioning.all.filter { partitioning.shard(of: $0, among: loops) == loop }
@@ -72,6 +79,21 @@ struct Trees: Sendable {
     mutating func start(with found: [SumTree]) {
         for partition in own { trees[partition.index] = found[partition.index] }
         uncounted = own.filter { !trees[$0.index].isKnown }
+    }
+
+    /// These are new, and there is no log of them: all is counted, but for what is known to be empty.
+    mutating func start(beside all: Trees) {
+        start(with: all.trees.map { SumTree(isKnown: $0.isKnown && $0.total.count == 0) })
+        sealed = all.sealed
+        uncounted.removeAll(where: sealed.contains)
+        whole = own
+    }
+
+    /// What deletes the log.
+    var deletion: WriteBatch.Change { .deleteRange(.trees, from: key(0), to: key(.max)) }
+
+    private func key(_ number: UInt64) -> [UInt8] {
+        TreeLog.key(loop: loop, number, share: share?.id)
     }
 
     /// The log stays as it is: a start splits what it finds in the same way.
@@ -90,6 +112,7 @@ struct Trees: Sendable {
         (own, whole, moved) = (split.parts(of: own), split.parts(of: whole), split.parts(of: moved))
         (uncounted, damaged) = (split.parts(of: uncounted), split.parts(of: damaged))
         suspected = split.parts(of: suspected)
+        sealed = Set(split.parts(of: Array(sealed)))
         (trusts, lookedOver) = (split.handDown(trusts), split.handDown(lookedOver))
         nextScrub.place *= split.partCount
     }
@@ -101,17 +124,6 @@ struct Trees: Sendable {
 
     /// The same whether it is known or not: good enough to tell where there are many keys.
     func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
-
-    /// Where the position's segment begins, and its sum; nil as long as the tree is not known.
-    func leaf(at position: Position, of partition: PartitionID) -> (Position, KeySum)? {
-        guard trees[partition.index].isKnown else { return nil }
-        let scale = trees[partition.index].scale
-        let leaf = Segments.index(of: position, partitioning, scale: scale)
-        return (
-            Segments.start(of: leaf, partition, partitioning, scale: scale),
-            trees[partition.index][leaf]
-        )
-    }
 
     /// The next segments of the partition that have tombstones, from a record key on, as a range
     /// of record keys; nil where there are none.
@@ -223,6 +235,7 @@ struct Trees: Sendable {
         recount = nil
         mustRecount = false
         moved = []
+        sealed = []
         whole = own
     }
 
@@ -233,7 +246,23 @@ struct Trees: Sendable {
         uncounted.removeAll { $0 == partition }
         if recount?.partition == partition { recount = nil }
         moved.removeAll { $0 == partition }
+        sealed.remove(partition)
         whole.append(partition)
+    }
+
+    /// Records will be put into the partition that nobody here is told of: until `set`, or `drop`,
+    /// it has no tree.
+    mutating func seal(_ partition: PartitionID) {
+        drop(partition)
+        trees[partition.index].isKnown = false
+        sealed.insert(partition)
+    }
+
+    /// This is what a sealed partition holds; nil: it is to be counted.
+    mutating func set(_ tree: SumTree?, of partition: PartitionID) {
+        drop(partition)
+        trees[partition.index] = tree ?? SumTree(isKnown: false)
+        if tree == nil { uncounted.append(partition) }
     }
 
     // MARK: The log
@@ -265,16 +294,14 @@ struct Trees: Sendable {
             summary = (0, lastNumber, 0)
         }
         sumUp(into: &value, add)
-        add(.put(.trees, key: TreeLog.key(loop: loop, lastNumber), value: value))
+        add(.put(.trees, key: key(lastNumber), value: value))
     }
 
     /// Writes the next tree anew, and after the last one drops what came before all of them.
     private mutating func sumUp(into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void) {
         guard let (next, from, bytes) = summary else { return }
         guard next < own.count else {
-            add(
-                .deleteRange(
-                    .trees, from: TreeLog.key(loop: loop, 0), to: TreeLog.key(loop: loop, from)))
+            add(.deleteRange(.trees, from: key(0), to: key(from)))
             summary = nil
             summaryBytes = bytes
             loggedBytes = 0
@@ -305,6 +332,7 @@ struct Trees: Sendable {
             } else if let next = suspected.popLast() ?? nextToScrub(scope) {
                 recount = makeRecount(of: next)
             }
+            if let next = recount?.partition, sealed.contains(next) { recount = nil }
         }
         guard let partition = recount?.partition, recount?.token == nil,
             scope.now.monotonicNs >= recount?.restUntilNs ?? 0,
@@ -361,11 +389,12 @@ struct Trees: Sendable {
         _ token: UInt64, _ outcome: ScanOutcome, _ scope: inout Scope
     ) -> Bool {
         guard recount?.token == token, let partition = recount?.partition else { return false }
-        guard case .chunk(let records, let next) = outcome else {
+        guard case .chunk(let found, let next) = outcome else {
             recount?.rest(scope.now.monotonicNs)
             return true
         }
-        scope.pay(for: records)
+        scope.pay(for: found)
+        let records = found.filter(by: share)
         let isOver = next == nil
         let wasKnown = trees[partition.index].isKnown
         // Thousands of leaves would be held against nothing.
@@ -375,7 +404,7 @@ struct Trees: Sendable {
         var hasLost = !isEmpty && count(records, next, of: partition, &scope)
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
-        if hasLost { scope.errands.append(.healing(.readAnew(partition))) }
+        if hasLost, share == nil { scope.errands.append(.healing(.readAnew(partition))) }
         guard isOver else { return true }
         recount = nil
         if let sinceNs = lookingSinceNs {

@@ -108,7 +108,7 @@ extension ShardEffect {
     public var hold: Hold {
         switch self {
         case .reply(_, _, let hold), .send(_, _, _, let hold), .answer(_, _, let hold),
-            .read(_, _, _, let hold), .scan(_, _, _, _, let hold):
+            .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold):
             hold
         case .write, .heldBack, .requestSync, .tellOfHints, .describe, .horizonMoved,
             .peerTimedOut:

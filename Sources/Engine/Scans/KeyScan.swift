@@ -1,5 +1,6 @@
 public import Commands
 public import Essentials
+public import Membership
 public import Placement
 
 /// A look at the records of some positions, one page of it at a time.
@@ -13,6 +14,8 @@ public struct KeyScan: Sendable {
     public var recordsMax: Int
     /// Keys to find.
     public var keysMax: Int
+    /// Where another node asks: the id of the share that it takes this one to keep, 0 for all keys.
+    var share: UInt64?
 
     /// Records of one page: some milliseconds of a worker's time.
     public static let pageRecordsMax = 10_000
@@ -48,25 +51,39 @@ public struct KeyScan: Sendable {
             type: request.type, recordsMax: request.count)
     }
 
-    /// As a node is asked for its page of it.
-    var words: [[UInt8]] {
+    /// What another node has asked for by `words`; nil where that is past the end of the ring.
+    public static func asked(by words: [[UInt8]]) throws(CommandFailure) -> KeyScan? {
+        let hasShare = words.count >= 6 && words[words.count - 2] == shareWord
+        var scan = KeyScan(try ScanRequest(arguments: words.dropLast(hasShare ? 2 : 0)))
+        scan?.share = hasShare ? UInt64(String(decoding: words[words.count - 1], as: UTF8.self)) : 0
+        return scan
+    }
+
+    private static let shareWord = Array("SHARE".utf8)
+
+    /// As a node is asked for its page of it, which keeps these keys; nil for all.
+    func words(of share: KeyShare? = nil) -> [[UInt8]] {
         let cursor = ScanCursor(before: positions.lowerBound)
         var words = ["SCAN", "\(cursor.rawValue)", "COUNT", "\(recordsMax)"].map { Array($0.utf8) }
         if let match { words += [Array("MATCH".utf8), match.pattern] }
         if let type { words += [Array("TYPE".utf8), Array(type.utf8)] }
+        if let share { words += [Self.shareWord, Array("\(share.id)".utf8)] }
         return words
     }
 
     // MARK: What one node holds
 
     /// The part that `node` can show: up to where its run of partitions ends; nil where it does not
-    /// hold the first position.
-    public func part(heldBy node: NodeNumber, in table: PlacementTable) -> KeyScan? {
-        let partitioning = table.partitioning
+    /// hold the first position, or fewer keys than it is taken to. Where replicas keep different
+    /// keys, a run is one partition.
+    public func part(heldBy node: NodeNumber, in topology: Topology) -> KeyScan? {
+        let (table, partitioning) = (topology.placement, topology.partitioning)
         var run = partitioning.partition(of: positions.lowerBound)
-        guard table.place(of: node, in: run) != nil else { return nil }
+        guard table.place(of: node, in: run) != nil,
+            share.map({ topology.holding(of: run).isShown($0, by: node) }) ?? true
+        else { return nil }
         let last = partitioning.partition(of: positions.upperBound)
-        while run < last {
+        while run < last, !topology.isTiered {
             let next = partitioning.partition(after: run)
             guard table.place(of: node, in: next) != nil else { break }
             run = next

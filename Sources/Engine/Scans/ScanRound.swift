@@ -1,18 +1,33 @@
+public import Commands
 public import Essentials
-public import Placement
+public import Membership
+internal import Placement
 public import RESP
+
+/// So many of these replicas have to show a page.
+public struct ScanQuorum: Sendable, Equatable {
+    public let needed: Int
+    public let nodes: [NodeNumber]
+
+    init(needed: Int, of nodes: [NodeNumber]) {
+        self.needed = needed
+        self.nodes = nodes
+    }
+
+    fileprivate func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
+}
 
 /// One page of a scan, as a quorum of replicas holds it.
 ///
 /// As many replicas are asked for it as a read of one key asks, so each key whose write was
-/// acknowledged is shown by one of them at least. What all of them show is there; what only some
+/// acknowledged is shown by one of them at least. What all show who keep it is there; what only some
 /// show is read as any key is, which also brings it to those that were behind.
 ///
 /// Whoever drives it carries out its effects and tells it what comes of them.
 public struct ScanRound: Sendable {
     public enum Event: Sendable {
         /// One that was asked has answered.
-        case told(ScanAnswer)
+        case told(ScanAnswer, by: NodeNumber)
         /// What EXISTS says of a key that was to be looked at.
         case looked(at: [UInt8], Reply)
     }
@@ -32,71 +47,91 @@ public struct ScanRound: Sendable {
     static let looksMax = 64
 
     public let scan: KeyScan
-    private let own: NodeNumber
-    private let needed: Int
+    public let own: NodeNumber
+    private let quorums: [ScanQuorum]
+    /// What those keep who do not keep all. Looked up and never iterated.
+    private var shares: [NodeNumber: KeyShare] = [:]
     private var untried: [NodeNumber]
     private var pages: [KeyScan.Page] = []
-    private var underWay = 0
+    /// Who has shown them.
+    private var answered: [NodeNumber] = []
+    private var underWay: [NodeNumber] = []
     private var failure: Reply?
     /// What all replicas show, once they have told; keys that were looked at join it.
     private var merged: KeyScan.Page?
     private var looksUnderWay = 0
     private var isOver = false
 
-    /// - Parameter replicas: how many of so many have to show the page.
+    /// - Parameter wanted: what the connection asks for.
     public init(
-        _ scan: KeyScan, replicas: (Int) -> Int, own: NodeNumber, _ table: PlacementTable,
-        canReach: (NodeNumber) -> Bool
+        _ scan: KeyScan, _ wanted: ConsistencyOverride, _ rules: ConsistencyRules, own: NodeNumber,
+        _ topology: Topology, canReach: (NodeNumber) -> Bool
     ) {
-        let all = table.replicas(
-            of: table.partitioning.partition(of: scan.positions.lowerBound))
-        let nodes = all.filter { $0 == own } + all.filter { $0 != own && canReach($0) }
-        self.init(scan, needed: replicas(all.count), of: nodes, own: own)
+        let holding = topology.holding(
+            of: topology.partitioning.partition(of: scan.positions.lowerBound))
+        let nodes = holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
+        self.init(scan, rules.quorumsOfScan(wanted, holding), asking: nodes, own: own)
+        for node in nodes { shares[node] = holding.share(readAt: node) }
     }
 
     /// - Parameter nodes: whom to ask, in this order.
-    init(_ scan: KeyScan, needed: Int, of nodes: [NodeNumber], own: NodeNumber) {
+    init(_ scan: KeyScan, _ quorums: [ScanQuorum], asking nodes: [NodeNumber], own: NodeNumber) {
         self.scan = scan
         self.own = own
-        self.needed = needed
+        self.quorums = quorums
         untried = nodes
     }
 
     public mutating func begin(into effects: inout [Effect]) {
-        if untried.count >= needed { return ask(into: &effects) }
-        let text =
-            "NOQUORUM \(untried.count) of \(needed) replicas of these keys can be reached"
-        end(untried.isEmpty ? .unreachable : .failed(.error(text)), into: &effects)
+        guard let short = hopeless else { return ask(into: &effects) }
+        let count = short.count(among: untried)
+        let text = "NOQUORUM \(count) of \(short.needed) replicas of these keys can be reached"
+        end(count == 0 ? .unreachable : .failed(.error(text)), into: &effects)
     }
 
     public mutating func apply(_ event: Event, into effects: inout [Effect]) {
         guard !isOver else { return }
         switch event {
-        case .told(let answer): noteAnswer(answer, into: &effects)
+        case .told(let answer, let node): noteAnswer(answer, by: node, into: &effects)
         case .looked(let key, let reply): noteAnswer(key, reply, into: &effects)
         }
     }
 
+    /// A quorum that cannot be had any more.
+    private var hopeless: ScanQuorum? {
+        quorums.first { $0.count(among: answered + underWay + untried) < $0.needed }
+    }
+
     /// Asks as many replicas as are still needed. The others help out for one that cannot answer.
     private mutating func ask(into effects: inout [Effect]) {
-        while pages.count + underWay < needed, !untried.isEmpty {
-            underWay += 1
-            let node = untried.removeFirst()
-            effects.append(node == own ? .read : .ask(node, scan.words))
+        for quorum in quorums {
+            while quorum.count(among: answered + underWay) < quorum.needed,
+                let index = untried.firstIndex(where: quorum.nodes.contains)
+            {
+                let node = untried.remove(at: index)
+                underWay.append(node)
+                effects.append(node == own ? .read : .ask(node, scan.words(of: shares[node])))
+            }
         }
     }
 
-    private mutating func noteAnswer(_ answer: ScanAnswer, into effects: inout [Effect]) {
+    private mutating func noteAnswer(
+        _ answer: ScanAnswer, by node: NodeNumber, into effects: inout [Effect]
+    ) {
         guard merged == nil else { return }
-        underWay -= 1
+        underWay.removeAll { $0 == node }
         switch answer {
-        case .page(let page): pages.append(page)
+        case .page(var page):
+            // It may not have dropped all yet that is only others'.
+            if let share = shares[node] { page.keys = page.keys.filter(share.contains) }
+            pages.append(page)
+            answered.append(node)
         case .failed(let reply): failure = reply
         }
-        if pages.count >= needed {
-            merged = Self.merge(pages, of: scan)
+        if quorums.allSatisfy({ $0.count(among: answered) >= $0.needed }) {
+            merged = Self.merge(pages, of: scan, shares: answered.compactMap { shares[$0] })
             look(into: &effects)
-        } else if pages.count + underWay + untried.count < needed {
+        } else if hopeless != nil {
             let few = Reply.error("NOQUORUM too few replicas of these keys answered")
             end(.failed(failure ?? few), into: &effects)
         } else {
@@ -130,7 +165,11 @@ public struct ScanRound: Sendable {
 
     /// What the pages say together, up to where the first of them ends. In the order of positions,
     /// as far as all agree.
-    static func merge(_ pages: [KeyScan.Page], of scan: KeyScan) -> KeyScan.Page {
+    ///
+    /// - Parameter shares: what those of the pages speak for that do not for all keys.
+    static func merge(
+        _ pages: [KeyScan.Page], of scan: KeyScan, shares: [KeyShare] = []
+    ) -> KeyScan.Page {
         guard let first = pages.first else { return KeyScan.Page() }
         let areEqual = pages.allSatisfy { $0.next == first.next && $0.keys == first.keys }
         if areEqual, scan.positions.upperBound == Position(rawValue: .max) { return first }
@@ -152,7 +191,7 @@ public struct ScanRound: Sendable {
             }
         }
         for key in order {
-            if counts[key] == pages.count {
+            if counts[key] == pages.count - shares.count(where: { !$0.contains(key) }) {
                 merged.keys.append(key)
             } else {
                 merged.doubtful.append(key)

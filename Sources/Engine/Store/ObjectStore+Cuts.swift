@@ -20,7 +20,7 @@ extension ObjectStore {
         _ scope: inout Scope
     ) {
         // Who lacks something must not be followed: what is missing there was not purged.
-        let ownMs = scope.routing.gaps.contains(partition) ? 0 : trees.cutMs(of: partition)
+        let ownMs = scope.routing.gaps.contains(partition) ? 0 : trees.whole.cutMs(of: partition)
         let told = ownMs > cutMs ? TreeAnswer.behind(cutMs: ownMs) : .differing([])
         scope.effects.append(.answer(link, .treeTold(id: id, told), after: .none))
     }
@@ -28,14 +28,14 @@ extension ObjectStore {
     /// Stamps to come are later than the cut, even where the clock has gone back a little: what is
     /// earlier, and missing somewhere, is taken for purged.
     func passCut(of partition: PartitionID, _ scope: inout Scope) {
-        let cutMs = trees.cutMs(of: partition)
+        let cutMs = trees.whole.cutMs(of: partition)
         if cutMs > 0 { _ = scope.dots.accepts(Timestamp(wallMs: cutMs + 1), scope.now) }
     }
 
     /// Leaves out of an object what is older than the partition's cut and not known here: it was
     /// purged. Returns whether there was any.
     mutating func leaveOutPurged(of object: inout Object, slot: Int, _ scope: Scope) -> Bool {
-        let cutMs = trees.cutMs(of: scope.routing.partition(of: cache[slot].key))
+        let cutMs = trees.whole.cutMs(of: scope.routing.partition(of: cache[slot].key))
         // Where clocks were set back since, what is written now may seem older.
         guard cutMs > 0, cutMs <= scope.now.wallMs else { return false }
         return object.forgetEntries(untilMs: cutMs, notIn: look(at: slot) { $0.context })

@@ -67,7 +67,7 @@ extension ObjectStore {
         guard !cache[slot].isStandIn, present.context.hasRoom(for: incoming.context),
             present.latestStamp <= scope.dots.stampLimit(scope.now)
         else { return false }
-        let cutMs = trees.cutMs(of: scope.routing.partition(of: cache[slot].key))
+        let cutMs = trees.whole.cutMs(of: scope.routing.partition(of: cache[slot].key))
         return incoming.entries.allSatisfy { entry in
             present.context.contains(entry.dot)
                 || entry.stamp.wallMs > cutMs && entry.stamp > scope.routing.flushStamp

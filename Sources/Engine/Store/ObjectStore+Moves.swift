@@ -9,19 +9,47 @@ extension ObjectStore {
     /// Slots: a tenth of a millisecond, which clients do not notice. A million take 2.5 s.
     private static let sweptPerTick = 4096
 
-    /// This node is to keep these partitions.
-    mutating func gain(_ partitions: [PartitionID], _ scope: inout Scope) {
-        let partitions = partitions.filter(scope.isOfThisShard)
+    /// This node is to keep keys that it did not.
+    mutating func gain(
+        _ change: Routing.Change, isSeeded: (PartitionID) -> Bool, _ scope: inout Scope
+    ) {
+        let partitions = change.taken.filter(scope.isOfThisShard)
+        clear(partitions.filter { !isSeeded($0) }, &scope)
+        // What it has written there in want of a primary may lie elsewhere only; and it may stand in
+        // for what it was a primary of.
+        if change.widens || change.narrows || !partitions.isEmpty { scope.dots.endStandIns() }
+        guard change.widens || !partitions.isEmpty else { return }
+        scope.dots.beginAgain(scope.now, into: &scope.effects)
+    }
+
+    /// Drops what may be left of partitions from an earlier time: it was not kept up to date since.
+    ///
+    /// - Parameter isInUse: whether some of it is in memory in any case.
+    mutating func clear(_ partitions: [PartitionID], isInUse: Bool = false, _ scope: inout Scope) {
         guard !partitions.isEmpty else { return }
-        // What may be left of an earlier time was not kept up to date since.
         let arcs = partitions.map(scope.routing.partitioning.positions(of:))
-        if mayHoldOthers || arcs.contains(where: cache.isUnswept) {
+        if isInUse || mayHoldOthers || arcs.contains(where: cache.isUnswept) {
             removeFromMemory { position in arcs.contains { $0.contains(position) } }
         }
-        drop(partitions, &scope)
-        // What it has written there in want of a primary may lie elsewhere only.
-        scope.dots.endStandIns()
-        scope.dots.beginAgain(scope.now, into: &scope.effects)
+        // A deletion in memory would have to be flushed before a table is put in there.
+        delete(partitions.filter { trees[$0, nil]?.total.count != 0 }, &scope)
+        forget(partitions, &scope)
+    }
+
+    private func delete(_ partitions: [PartitionID], _ scope: inout Scope) {
+        for partition in partitions {
+            scope.write(RecordKey.deletion(of: partition, scope.routing.partitioning))
+        }
+    }
+
+    /// Deletes the object in `slot` if its key is only others' by now, and nobody works on it.
+    mutating func shed(slot: Int, _ scope: inout Scope) {
+        guard cache[slot].isIdle, cache[slot].mark != .none,
+            !scope.routing.replicas(of: cache[slot].key).isStoredHere
+        else { return }
+        scope.counters.keysShed += 1
+        scope.dots.noteLeft()
+        _ = remove(slot: slot, &scope)
     }
 
     /// Others hold these partitions now, and have all that was ever here.
@@ -29,7 +57,8 @@ extension ObjectStore {
         let partitions = partitions.filter(scope.isOfThisShard)
         guard !partitions.isEmpty, scope.bug != .keepsWhatIsGiven else { return }
         scope.dots.noteLeft()
-        drop(partitions, &scope)
+        delete(partitions, &scope)
+        forget(partitions, &scope)
         beginSweep(of: partitions.map(scope.routing.partitioning.positions(of:)))
     }
 
@@ -59,8 +88,8 @@ extension ObjectStore {
     }
 
     /// What a start has found.
-    mutating func start(with found: [SumTree]) {
-        trees.start(with: found)
+    mutating func start(with found: FoundTrees, _ scope: inout Scope) {
+        trees.start(with: found, &scope)
         mayHoldOthers = true
     }
 
@@ -70,7 +99,7 @@ extension ObjectStore {
     mutating func leaveOthers(_ scope: inout Scope) {
         guard mayHoldOthers else { return }
         mayHoldOthers = false
-        let others = trees.inUse.filter { !scope.routing.holds($0) }
+        let others = trees.whole.inUse.filter { !scope.routing.holds($0) }
         leave(others, &scope)
     }
 

@@ -19,7 +19,7 @@ extension ObjectStore {
         _ event: ParkedEvents.Event, for key: ObjectKey, deadlineNs: UInt64 = .max,
         _ scope: inout Scope
     ) -> Bool {
-        guard hasRoomToPark(&scope) else { return false }
+        guard hasRoomToPark(&scope), !scope.routing.isSeeding(key) else { return false }
         let source = event.source
         let token = parked.append(
             event, for: key, deadlineNs: deadlineNs, nowNs: scope.now.monotonicNs)
@@ -53,6 +53,12 @@ extension ObjectStore {
     mutating func settleStamps(of key: ObjectKey, _ scope: inout Scope) {
         guard let slot = look(for: key) else { return _ = park(.expiry, for: key, &scope) }
         settleStamps(slot: slot, &scope)
+    }
+
+    /// The same for one that is only others' by now: see `Shedding`.
+    mutating func shed(_ key: ObjectKey, _ scope: inout Scope) {
+        guard let slot = look(for: key) else { return _ = park(.shedding, for: key, &scope) }
+        shed(slot: slot, &scope)
     }
 
     private func hasRoomToPark(_ scope: inout Scope) -> Bool {

@@ -18,7 +18,7 @@ struct ObjectStore: Sendable {
     private var doubtful = DoubtfulMemory()
     private(set) var vnodes = Vnodes()
     /// An owner of its own: what is stored changes it.
-    var trees: Trees
+    var trees: Forest
     /// The same.
     var parked = ParkedEvents()
     /// Whether a start has found partitions that may be others' by now.
@@ -26,7 +26,7 @@ struct ObjectStore: Sendable {
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
         cache = ObjectCache(bytesMax: settings.cacheBytesMax)
-        trees = Trees(partitioning, loop: settings.shard, loops: settings.shards)
+        trees = Forest(partitioning, loop: settings.shard, loops: settings.shards)
     }
 
     // MARK: Finding
@@ -127,14 +127,6 @@ struct ObjectStore: Sendable {
         settleStamps(slot: slot, &scope)
         pin(slot)
         return .ready(slot: slot, waiting)
-    }
-
-    /// The slot of a key that is neither in memory nor on the disk. No client has asked for it: it
-    /// goes before those that they have.
-    mutating func openNew(_ key: ObjectKey, _ scope: inout Scope) -> Int {
-        let slot = cache.insert(key, Object(), writtenBatch: evictableBatch(&scope))
-        cache.look(slot) { $0.isUsedSince = false }
-        return slot
     }
 
     // MARK: Writing
@@ -372,7 +364,7 @@ struct ObjectStore: Sendable {
         }
         let slot = cache.insert(key, object, writtenBatch: scope.batches.written)
         pin(slot)
-        if scope.bug != .trustsTreesOfDamage { trees.doubt(key.position) }
+        if scope.bug != .trustsTreesOfDamage { trees.each { $0.doubt(key.position) } }
         if scope.bug != .healsUnderOldActor { renewActor(slot: slot, &scope) }
         prune(slot: slot, &scope)
         store(slot: slot, &scope)
@@ -382,7 +374,8 @@ struct ObjectStore: Sendable {
     /// Stores the object in `slot` once more: its record is damaged.
     mutating func rewrite(slot: Int, _ scope: inout Scope) {
         scope.counters.recordsHealed += 1
-        trees.doubt(cache[slot].key.position)
+        let position = cache[slot].key.position
+        trees.each { $0.doubt(position) }
         store(slot: slot, &scope)
     }
 
@@ -392,9 +385,14 @@ struct ObjectStore: Sendable {
     /// an actor that the key has never had.
     mutating func purge(slot: Int, _ scope: inout Scope) {
         scope.counters.tombstonesPurged += 1
+        let actor = remove(slot: slot, &scope)
+        if scope.bug != .purgeReusesActors { scope.dots.notePurged(ownEpochMs: actor) }
+    }
+
+    /// Deletes the record in `slot`, and returns the latest epoch of this node that it had.
+    mutating func remove(slot: Int, _ scope: inout Scope) -> UInt64 {
         let batch = scope.batches.open
         let (key, mark, actor) = cache.look(slot) { $0.purge(in: batch, by: scope.settings.node) }
-        if scope.bug != .purgeReusesActors { scope.dots.notePurged(ownEpochMs: actor) }
         let name = RecordKey.head(of: key)
         if scope.bug != .treesOutlivePurge {
             trees.note(key.position, name, from: mark, to: .none)
@@ -403,9 +401,9 @@ struct ObjectStore: Sendable {
         vnodes.note(
             key.position, scope.routing.partitioning, from: before, to: after,
             nowMs: scope.now.wallMs)
-        scope.batches.noteStore()
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
-        scope.effects.append(.write(.delete(.objects, key: name)))
+        scope.write(.delete(.objects, key: name))
+        return actor
     }
 
     /// Takes actors of members that are gone out of the context in `slot`: all replicas do.
@@ -549,18 +547,17 @@ struct ObjectStore: Sendable {
     /// Everything that this shard has stored is deleted in this pass's batch.
     mutating func dropAll(_ scope: inout Scope) {
         if scope.bug != .flushKeepsMemory { cache.removeAll() }
-        if scope.bug != .treesOutliveFlush { trees.dropAll() }
+        if scope.bug != .treesOutliveFlush { trees.each { $0.dropAll() } }
         vnodes.dropAll(
             scope.routing.partitioning, batch: scope.batches.open, nowMs: scope.now.wallMs)
     }
 
     /// The same of some partitions, but for their objects in memory.
-    mutating func drop(_ partitions: [PartitionID], _ scope: inout Scope) {
+    mutating func forget(_ partitions: [PartitionID], _ scope: inout Scope) {
         let (partitioning, nowMs) = (scope.routing.partitioning, scope.now.wallMs)
         for partition in partitions {
-            trees.drop(partition)
+            trees.each { $0.drop(partition) }
             vnodes.drop(partition, partitioning, batch: scope.batches.open, nowMs: nowMs)
-            scope.effects.append(.write(RecordKey.deletion(of: partition, partitioning)))
         }
         scope.batches.noteStore()
     }
@@ -574,7 +571,7 @@ struct ObjectStore: Sendable {
     }
 
     mutating func split(_ split: Split, _ scope: Scope) {
-        trees.split(split, scope.bug)
+        trees.each { $0.split(split, scope.bug) }
         vnodes.split(split)
         doubtful.split(split)
     }

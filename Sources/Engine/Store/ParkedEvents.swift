@@ -37,6 +37,8 @@ struct ParkedEvents: Sendable {
         case expiry
         /// The record on the disk is damaged: others are to give it back.
         case restoration
+        /// The key is only others' by now.
+        case shedding
         /// A chunk of hints for this node, at an object of its that comes next.
         case handoff(UInt64)
         /// Tombstones that are to be deleted, at one that comes next.
@@ -177,7 +179,7 @@ extension ParkedEvents.Event {
         switch self {
         case .request(let request): request.origin.source
         case .write(let link, _, _, _, _), .check(let link, _, _): .peer(link)
-        case .describe, .expiry, .restoration, .handoff, .tombstone, .past, .cover: nil
+        case .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past, .cover: nil
         }
     }
 
@@ -188,7 +190,7 @@ extension ParkedEvents.Event {
         switch self {
         case .request, .write, .restoration, .handoff, .cover: true
         case .check(_, let id, _): QuestionKind(of: id) == nil
-        case .describe, .expiry, .tombstone, .past: false
+        case .describe, .expiry, .shedding, .tombstone, .past: false
         }
     }
 
@@ -196,7 +198,7 @@ extension ParkedEvents.Event {
     var isHealing: Bool {
         switch self {
         case .restoration, .handoff: true
-        case .request, .write, .cover, .check, .describe, .expiry, .tombstone, .past: false
+        case .request, .write, .cover, .check, .describe, .expiry, .shedding, .tombstone, .past: false
         }
     }
 
@@ -213,7 +215,7 @@ extension ParkedEvents.Event {
         case .request(let request): request.operation.payloadSize
         case .write(_, _, _, let record, _): record.count
         case .cover(let covering): covering.flight.record.count
-        case .check, .describe, .expiry, .restoration, .handoff, .tombstone, .past: 0
+        case .check, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past: 0
         }
     }
 }

@@ -1,5 +1,6 @@
 internal import Causality
 internal import Essentials
+internal import Membership
 internal import PeerProtocol
 internal import Placement
 internal import Records
@@ -17,15 +18,20 @@ internal import Records
 /// others: there the one that has purged most is followed, so all have to answer, however long that
 /// takes. Meanwhile the partition takes what it is sent, and sends nothing (`Exchanges.pasts`).
 ///
+/// A replica speaks only for the keys that it keeps. So one has to answer who keeps as many of them
+/// as anybody; and who keeps fewer, and has purged more, is followed after it.
+///
 /// Confined to its shard.
 struct Freshness: Sendable {
     private struct Doubt: Sendable {
         var partition: PartitionID
         /// Replicas that have said how far they have purged.
         var heard: [NodeNumber] = []
-        /// The one that has purged most, where that is more than here.
+        /// Those that have purged more than this one, and whom it has yet to catch up with.
+        var leads: [Lead] = []
+        /// The one of them that is followed.
         var lead: Lead?
-        var isCatchingUp = false
+        var isCatchingUp: Bool { lead != nil }
         /// Nobody doubts it any more.
         var isOver = false
     }
@@ -115,7 +121,7 @@ struct Freshness: Sendable {
         guard let (partition, partitioning) = scope.routing.partitioning.meaning(of: name),
             partitioning == scope.routing.partitioning
         else { return }
-        if exchanges.fillings[partition] != nil {
+        if exchanges.fillings[partition] != nil, place(of: partition) == nil {
             return exchanges.noteCut(of: partition, cutMs, by: node, &objects, &scope)
         }
         guard let place = place(of: partition), !doubts[place].isCatchingUp,
@@ -123,8 +129,8 @@ struct Freshness: Sendable {
             cutMs.map({ $0 <= scope.dots.stampLimit(scope.now).wallMs }) ?? true
         else { return }
         doubts[place].heard.append(node)
-        if let cutMs, cutMs > doubts[place].lead?.cutMs ?? 0 {
-            doubts[place].lead = Lead(peer: node, cutMs: cutMs)
+        if let cutMs, scope.routing.mayLead(node, partition) {
+            doubts[place].leads.append(Lead(peer: node, cutMs: cutMs))
         }
         decide(place, &exchanges, &scope)
     }
@@ -136,19 +142,42 @@ struct Freshness: Sendable {
         let doubt = doubts[place]
         let partition = doubt.partition
         guard !doubt.isOver, !doubt.isCatchingUp, !doubt.heard.isEmpty else { return }
-        let isKnown =
-            !scope.routing.gaps.contains(partition)
-            || scope.routing.others(of: partition).allSatisfy { doubt.heard.contains($0) }
-        guard isKnown else { return }
-        if let lead = doubt.lead {
-            doubts[place].isCatchingUp = true
-            exchanges.catchUp(partition, with: lead)
-        } else {
-            end(partition, &exchanges, &scope)
+        let others = scope.routing.others(of: partition)
+        func depth(_ nodes: [NodeNumber]) -> Int {
+            nodes.filter { scope.routing.mayLead($0, partition) }
+                .map { scope.routing.depth(of: partition, with: $0) }.min() ?? .max
         }
+        let isKnown =
+            scope.routing.gaps.contains(partition)
+            ? others.allSatisfy(doubt.heard.contains) : depth(doubt.heard) <= depth(others)
+        if isKnown { followNext(place, &exchanges, &scope) }
     }
 
-    /// The partition has been compared, and what was purged is gone.
+    /// Catches up with who keeps most, and of those has purged most; ends the doubt for nobody.
+    private mutating func followNext(
+        _ place: Int, _ exchanges: inout Exchanges, _ scope: inout Scope
+    ) {
+        let partition = doubts[place].partition
+        func rank(_ lead: Lead) -> (Int, UInt64) {
+            (scope.routing.depth(of: partition, with: lead.peer), ~lead.cutMs)
+        }
+        guard let lead = doubts[place].leads.min(by: { rank($0) < rank($1) }) else {
+            return end(partition, &exchanges, &scope)
+        }
+        doubts[place].lead = lead
+        exchanges.catchUp(partition, with: lead)
+    }
+
+    /// The partition has been compared, and what was purged up to `cutMs` is gone.
+    mutating func noteCaughtUp(
+        _ partition: PartitionID, cutMs: UInt64, _ exchanges: inout Exchanges, _ scope: inout Scope
+    ) {
+        guard let place = place(of: partition) else { return }
+        doubts[place].leads.removeAll { $0.cutMs <= cutMs }
+        followNext(place, &exchanges, &scope)
+    }
+
+    /// Nothing of the partition is of the past.
     mutating func end(
         _ partition: PartitionID, _ exchanges: inout Exchanges, _ scope: inout Scope
     ) {
@@ -173,15 +202,22 @@ struct Freshness: Sendable {
             for place in doubts.indices
             where !doubts[place].isOver && !doubts[place].isCatchingUp
                 && !scope.routing.gaps.contains(doubts[place].partition)
-            { end(at: place, &exchanges) }
+            {
+                if doubts[place].leads.isEmpty {
+                    end(at: place, &exchanges)
+                } else {
+                    followNext(place, &exchanges, &scope)
+                }
+            }
             judge(&scope)
         }
         guard nowNs >= againNs else { return }
         againNs = nowNs + Self.againNs
         for place in doubts.indices where !doubts[place].isOver && doubts[place].isCatchingUp {
-            guard let lead = doubts[place].lead, !scope.routing.canReach(lead.peer) else {
-                continue
-            }
+            let others = scope.routing.others(of: doubts[place].partition)
+            guard let lead = doubts[place].lead,
+                !scope.routing.canReach(lead.peer) || !others.contains(lead.peer)
+            else { continue }
             doubts[place] = Doubt(partition: doubts[place].partition)
             exchanges.pasts[doubts[place].partition] = .unknown
             deadlineNs = nowNs + Self.patienceNs
@@ -189,6 +225,13 @@ struct Freshness: Sendable {
         // Whose word is waited for may be lost for good by now.
         for place in doubts.indices { decide(place, &exchanges, &scope) }
         for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
+    }
+}
+
+extension Routing {
+    /// Whether what the node lacks of its keys was deleted: not so while it gets more of them.
+    fileprivate func mayLead(_ node: NodeNumber, _ partition: PartitionID) -> Bool {
+        transfer(of: partition).map { $0.newcomer != node || $0.stage == .serving } ?? true
     }
 }
 

@@ -145,10 +145,15 @@ extension Reachability.State {
         return max(quorums.r, quorums.w, quorums.pr, quorums.pw)
     }
 
+    /// Of the keys of no keyspace: one that has a single replica keeps no node from being ready.
+    private func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
+        topology.holding(of: partition).replicas(of: []).primaries
+    }
+
     /// How many replicas requests need where there are fewest.
     func quorumNeeded(_ configuration: Configuration) -> Int {
         let fewest = topology.partitioning.all.lazy.map {
-            self.topology.placement.replicas(of: $0).count
+            self.primaries(of: $0).count
         }.min()
         return quorumNeeded(configuration, of: fewest ?? 1)
     }
@@ -160,7 +165,7 @@ extension Reachability.State {
         }
         let present = reachable
         return topology.partitioning.all.count { partition in
-            let replicas = topology.placement.replicas(of: partition)
+            let replicas = primaries(of: partition)
             return replicas.count { $0 == own || present.contains($0) } < needed[replicas.count]
         }
     }

@@ -47,6 +47,16 @@ extension Shard {
         }
     }
 
+    func submit(_ work: BulkWork) {
+        let services = services
+        let mailbox = services.mailboxes[index]
+        let isAccepted = services.backgroundWorkers.submit {
+            let result = work.carryOut(services)
+            mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })
+        }
+        if !isAccepted { apply(.bulkDone(work.failure)) }
+    }
+
     /// Nobody waits for a scan: it gives way to all reads.
     func scan(from start: [UInt8], to end: [UInt8], _ limits: ScanLimits, _ token: ReadToken) {
         let services = services

@@ -74,7 +74,7 @@ final class Shard {
     init(
         index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
         topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
-        trees: [SumTree], gaps: [PartitionName], holdsWrites: Bool
+        trees: FoundTrees, gaps: [PartitionName], holdsWrites: Bool
     ) {
         self.index = index
         self.loop = loop
@@ -176,9 +176,7 @@ final class Shard {
     /// command travels in its own words.
     func isReplica(of key: ObjectKey) -> Bool {
         guard services.gaps.load(ordering: .relaxed) == 0 else { return false }
-        let partition = topology.partitioning.partition(of: key.position)
-        return topology.placement.place(of: number, in: partition) != nil
-            && (topology.transfers.isEmpty || topology.transfer(of: partition) == nil)
+        return dataPlane.isSettledReplica(of: key)
     }
 
     var moveProgress: MoveProgress { dataPlane.moveProgress }
@@ -287,7 +285,7 @@ final class Shard {
         }
         switch effect {
         case .write(let change): batch.append(change)
-        case .reply, .send, .answer, .read, .scan: deliver(effect)
+        case .reply, .send, .answer, .read, .scan, .bulk: deliver(effect)
         case .heldBack(let number): holdBack(number)
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
@@ -320,6 +318,7 @@ final class Shard {
         case .read(let keys, let token, let source, _): read(keys, token, for: source)
         case .scan(let start, let end, let limits, let token, _):
             scan(from: start, to: end, limits, token)
+        case .bulk(let work, _): submit(work)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
             .heldBack:
             break

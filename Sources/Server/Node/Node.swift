@@ -182,7 +182,7 @@ public final class Node {
 
     private func startShards(_ past: Past) throws(StartFailure) {
         let hints: [HintAccountRecord]
-        let trees: [SumTree]
+        let trees: FoundTrees
         let gaps: [PartitionName]
         let promise: Preparation?
         let split = configuration.memorySplit

@@ -10,19 +10,21 @@ extension NodeAdmin {
 
     private var report: KeyspaceReport {
         let topology = topology
-        return KeyspaceReport(
+        let configuration = services.configuration.current
+        var report = KeyspaceReport(
             epoch: topology.epoch, n: topology.n,
-            settings: QuorumReport(
-                services.configuration.current.consistency(n: topology.n)),
-            keyspaces: topology.keyspaces.all)
+            settings: QuorumReport(configuration.consistency(n: topology.n)),
+            keyspaces: topology.keyspaces.all, isMoving: topology.isMoving)
+        report.settingsByN = { QuorumReport(configuration.consistency(n: $0)) }
+        return report
     }
 
     func keyspaces() throws(AdminError) -> KeyspaceReport { report }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
     ) throws(AdminError) -> KeyspaceReport {
-        try change(.setKeyspace(prefix: prefix, quorums))
+        try change(.setKeyspace(prefix: prefix, quorums, n: n))
     }
 
     /// That there is none is said here and not by whoever decides, which is asked again when its
@@ -36,11 +38,7 @@ extension NodeAdmin {
 
     /// Returns what this node serves by once the change is made. Other nodes follow by themselves.
     private func change(_ change: TopologyChange) throws(AdminError) -> KeyspaceReport {
-        do throws(TopologyRefusal) {
-            _ = try topology.applying(change, clusterIsEmpty: false)
-        } catch {
-            throw .refused(error.description)
-        }
+        if let refusal = topology.refusal(ofShape: change) { throw .refused(refusal.description) }
         try decide(change)
         return report
     }

@@ -160,7 +160,11 @@ final class NodeAdmin: AdminBackend {
         }
         let placement = state.topology.placement
         let partition = placement.partitioning.partition(of: key.position)
-        let fallbacks = placement.fallbacks(of: partition, count: state.topology.members.count)
+        let holding = state.topology.holding(of: partition)
+        let count = holding.replicas(of: key.bytes).primaries.count
+        let fallbacks =
+            holding.row.dropFirst(count)
+            + placement.fallbacks(of: partition, count: state.topology.members.count)
         let rules = configuration.rules(state.topology)
         let consistency = rules.resolve(ConsistencyOverride(), for: key.bytes)
         return KeyReport(
@@ -173,7 +177,7 @@ final class NodeAdmin: AdminBackend {
                     object: KeyReport.Replica.Object(hint.object, nowMs: services.clock.nowMs()))
             },
             keyspace: state.topology.keyspaces.keyspace(of: key.bytes)?.prefix,
-            quorums: QuorumReport(consistency.bounded(by: placement.replicas(of: partition).count)))
+            quorums: QuorumReport(consistency.bounded(by: count)))
     }
 
     /// Asks the shard of the key, which asks all replicas.

@@ -282,6 +282,12 @@ struct NodeMetrics {
                 "anti_entropy_bytes_repaired", \.bytesRepaired,
                 "Bytes of keys and values among them."
             ),
+            ("moves_keys_streamed", \.keysStreamed, "Keys sent in bulk to who gets a partition."),
+            ("moves_bytes_streamed", \.bytesStreamed, "Bytes of their records."),
+            (
+                "moves_keys_shed", \.keysShed,
+                "Keys deleted here, since their keyspace is kept by fewer replicas, or by others."
+            ),
             ("trees_counted", \.treesCounted, "Trees made by reading what is stored."),
             (
                 "tree_segments_corrected", \.segmentsCorrected,

@@ -50,10 +50,9 @@ final class KeyReader {
                 self?.readAll(scan, wanted, done: done)
             }
         }
-        let round = ScanRound(
-            scan, replicas: { host.rules.replicasOfScan(wanted, among: $0) }, own: host.number,
-            host.topology.placement
-        ) { host.canReach($0) }
+        let round = ScanRound(scan, wanted, host.rules, own: host.number, host.topology) {
+            host.canReach($0)
+        }
         ScanTask(round, wanted, self, host, done: done).begin()
     }
 
@@ -110,13 +109,9 @@ final class KeyReader {
 
     // MARK: What this node holds
 
-    private func holds(_ partition: PartitionID) -> Bool {
-        host.topology.placement.place(of: host.number, in: partition) != nil
-    }
-
     /// Reads a page of this node's own records: up to where its run of partitions ends.
     func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void) {
-        guard let part = scan.part(heldBy: host.number, in: host.topology.placement) else {
+        guard let part = scan.part(heldBy: host.number, in: host.topology) else {
             return done(.notHeld)
         }
         host.readHeld(part) { answer in
@@ -127,7 +122,7 @@ final class KeyReader {
 
     // MARK: Slots
 
-    /// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT, here or where the slot is held.
+    /// CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT, here or where all keys of the slot are.
     ///
     /// - Parameter isForwarded: whether another node has asked, which takes this one for a replica.
     func readSlot(
@@ -141,12 +136,13 @@ final class KeyReader {
             return answer(.error(error.text))
         }
         let partition = host.topology.partitioning.partition(ofSlot: query.slot)
-        if holds(partition) {
+        let holding = host.topology.holding(of: partition)
+        let replicas = holding.row.filter { holding.share(readAt: $0) == nil }
+        if replicas.contains(host.number) {
             query.run(on: host, bytesMax: host.configuration.clientOutputBytesMax, answer)
         } else if isForwarded {
             answer(ScanAnswer.notHeld.reply)
         } else {
-            let replicas = host.topology.placement.replicas(of: partition)
             ask(replicas.filter { host.canReach($0) }[...], arguments, done: answer)
         }
     }
@@ -219,15 +215,13 @@ final class KeyReader {
     }
 
     private func answerScan(_ arguments: [[UInt8]], _ answer: @escaping (Reply) -> Void) {
-        let request: ScanRequest
+        let scan: KeyScan?
         do throws(CommandFailure) {
-            request = try ScanRequest(arguments: arguments)
+            scan = try KeyScan.asked(by: arguments)
         } catch {
             return answer(.error(error.text))
         }
-        guard let scan = KeyScan(request) else {
-            return answer(ScanAnswer.page(KeyScan.Page()).reply)
-        }
+        guard let scan else { return answer(ScanAnswer.page(KeyScan.Page()).reply) }
         readHeld(scan) { answer($0.reply) }
     }
 }

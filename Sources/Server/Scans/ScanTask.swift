@@ -41,11 +41,11 @@ final class ScanTask {
         guard let host else { return }
         for effect in effects {
             switch effect {
-            case .read: reader.readHeld(round.scan) { self.apply(.told($0)) }
+            case .read: reader.readHeld(round.scan) { self.apply(.told($0, by: self.round.own)) }
             case .ask(let node, let words):
                 let timeoutMs = UInt64(host.configuration.requestTimeoutMs)
                 host.ask(node, words, timeoutMs: timeoutMs) {
-                    self.apply(.told(ScanAnswer($0)))
+                    self.apply(.told(ScanAnswer($0), by: node))
                 }
             case .look(let key):
                 host.look(at: key, host.rules.resolve(wanted, for: key)) {

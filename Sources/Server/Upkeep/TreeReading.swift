@@ -14,7 +14,7 @@ enum TreeReading {
     ///   - scaleMax: that its trees may have.
     static func begin(
         in storage: any StorageEngine, _ partitioning: Partitioning, loops: Int, scaleMax: Int
-    ) throws(StorageError) -> [SumTree] {
+    ) throws(StorageError) -> FoundTrees {
         // A disk that has damaged either keeps nothing from starting: trees are counted then.
         let records = try? read(storage, .trees, from: TreeLog.keysStart, to: TreeLog.keysEnd)
         let first = try? read(

@@ -50,9 +50,8 @@ final class AcknowledgementChecker: Checker {
     private func lack(
         of operation: History.Operation, _ dots: [Dot], by topology: Topology, in cluster: Cluster
     ) -> String? {
-        let partition = topology.partitioning.partition(of: operation.key.position)
-        let holders = topology.holders(of: partition)
-        for replicas in topology.writtenSets(of: partition) {
+        let holders = topology.replicas(of: operation.key).holders
+        for replicas in topology.replicas(of: operation.key).writtenSets {
             let copies = Copies(
                 of: operation.key, dots, among: replicas, holders: holders, in: cluster)
             let required = operation.consistency.bounded(by: replicas.count)
@@ -100,12 +99,12 @@ final class AcknowledgementChecker: Checker {
     }
 }
 
-extension Topology {
+extension Holding.Replicas {
     /// Among whom a write needs its numbers: two sets of nodes while the partition is on its way,
     /// once everybody has heard of that.
-    fileprivate func writtenSets(of partition: PartitionID) -> [[NodeNumber]] {
-        let replicas = Array(placement.replicas(of: partition))
-        guard let transfer = transfer(of: partition),
+    fileprivate var writtenSets: [[NodeNumber]] {
+        let replicas = Array(primaries)
+        guard let transfer,
             transfer.stage == .filling || transfer.stage == .serving
         else {
             return [replicas]

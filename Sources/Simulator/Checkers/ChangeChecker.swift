@@ -70,8 +70,9 @@ extension Keyspaces {
     fileprivate func show(_ change: TopologyChange) -> Bool {
         switch change {
         case .unsetKeyspace(let prefix): return self[prefix] == nil
-        case .setKeyspace(let prefix, let wanted):
-            guard let quorums = self[prefix]?.quorums else { return false }
+        case .setKeyspace(let prefix, let wanted, let n):
+            guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n
+            else { return false }
             return Quorums.Name.allCases.allSatisfy { name in
                 guard let quorum = wanted[name] else { return true }
                 return quorums[name] == (quorum == .default ? nil : quorum)

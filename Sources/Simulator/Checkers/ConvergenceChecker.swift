@@ -1,5 +1,6 @@
 internal import Engine
 internal import Hashing
+internal import Membership
 internal import Objects
 internal import Placement
 internal import Records
@@ -18,7 +19,10 @@ final class ConvergenceChecker: Checker {
         for key in keys { check(key, scene) }
         let cut = Set(scene.history.keys).subtracting(keys)
         for _ in 0..<cut.count { scene.excuse(self, "contexts are cut") }
-        checkDigests(scene) { !cut.contains($0) }
+        let counts = scene.cluster.counts
+        for count in counts.levels {
+            checkDigests(count, scene) { !cut.contains($0) && counts.count(of: $0.bytes) == count }
+        }
     }
 
     private func check(_ key: ObjectKey, _ scene: Scene) {
@@ -39,7 +43,7 @@ final class ConvergenceChecker: Checker {
     }
 
     /// The digest of a partition is the sum of its records' hashes, as a tree's leaf would be.
-    private func checkDigests(_ scene: Scene, _ isIncluded: (ObjectKey) -> Bool) {
+    private func checkDigests(_ count: Int, _ scene: Scene, _ isIncluded: (ObjectKey) -> Bool) {
         let cluster = scene.cluster
         let digests = cluster.nodes.map { node in
             var sums = [UInt64](repeating: 0, count: cluster.partitioning.count)
@@ -51,7 +55,7 @@ final class ConvergenceChecker: Checker {
             return sums
         }
         for partition in cluster.partitioning.all {
-            let replicas = cluster.replicas(of: partition)
+            let replicas = cluster.replicas(of: partition).prefix(count)
             let sums = replicas.map { digests[$0 - 1][partition.index] }
             if sums.contains(where: { $0 != sums[0] }) {
                 scene.fail(self, "partition \(partition): the digests of \(replicas) differ")

@@ -42,7 +42,7 @@ final class MonotonicReadChecker: Checker {
             guard !isDamaged(operation, scene) else {
                 return scene.excuse(self, "a disk lost some meanwhile")
             }
-            let counts = scene.cluster.reigns.replicaCounts(of: operation.key, sinceNs: 0)
+            let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: nil)
             guard counts.count == 1 else {
                 return scene.excuse(self, "other numbers of replicas meanwhile")
             }

@@ -33,7 +33,7 @@ final class MoveChecker: Checker {
         else { return due = [:] }
         for transfer in topology.transfers where transfer.since == topology.epoch {
             guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
-                transfer.stage != .announced
+                before.isJoint
             else { continue }
             checkDrained(before, topology, scene)
             if transfer.stage == .filling { noteDue(transfer.partition, topology, scene) }
@@ -60,11 +60,12 @@ final class MoveChecker: Checker {
     private func noteDue(_ partition: PartitionID, _ topology: Topology, _ scene: Scene) {
         let keys = scene.history.keys.filter {
             topology.partitioning.partition(of: $0.position) == partition
+                && topology.replicas(of: $0).transfer != nil
         }
-        due[partition] = topology.placement.replicas(of: partition).flatMap { holder in
-            let disk = scene.cluster[Int(holder.rawValue)].disk
-            return keys.flatMap { key in
-                (scene.cluster.ledger.made[key] ?? [])
+        due[partition] = keys.flatMap { key in
+            topology.replicas(of: key).primaries.flatMap { holder in
+                let disk = scene.cluster[Int(holder.rawValue)].disk
+                return (scene.cluster.ledger.made[key] ?? [])
                     .filter { disk.isDurable($0, of: key, orFor: []) }
                     .map { Write(key: key, dot: $0, holder: holder) }
             }

@@ -48,8 +48,7 @@ final class PlainChecker: Checker {
     /// What has happened to a key, flushes included.
     static func records(of key: ObjectKey, _ scene: Scene) -> [CommandRecord] {
         let operations = scene.history.operations(on: key)
-        let replicas = scene.cluster.reigns.replicaCounts(
-            of: key, sinceNs: operations.first?.startedNs ?? 0)
+        let replicas = scene.cluster.reigns.replicaCounts(of: key, since: operations.first)
         return operations.map { record(of: $0, replicas, scene) }
             + scene.flushes.all.map { record(of: $0, key, scene) }
     }
@@ -96,7 +95,7 @@ final class PlainChecker: Checker {
         // Majorities meet, whichever numbers of replicas they are of.
         let asked = operation.consistency.among(replicas.upperBound)
         var numbers = asked.bounded(by: replicas.lowerBound)
-        if asked.r > asked.among(0).r, asked.w > asked.among(0).w {
+        if asked.followsReplicas {
             numbers = Consistency(
                 r: asked.r, w: asked.w, pr: numbers.pr, pw: numbers.pw, timeoutMs: 0)
         }

@@ -14,7 +14,7 @@ final class RefusalChecker: Checker {
         // NOQUORUM 1 of 2 replicas can be reached
         let words = text.split(separator: " ")
         guard words.first == "NOQUORUM", words.count > 4 else { return }
-        guard !scene.cluster.reigns.hasMoved(operation.key, sinceNs: operation.startedNs) else {
+        guard !scene.cluster.reigns.hasMoved(since: operation) else {
             return scene.excuse(self, "on its way to other replicas")
         }
         cases += 1
@@ -39,8 +39,7 @@ final class RefusalChecker: Checker {
         of operation: History.Operation, ofPrimaries: Bool, _ scene: Scene
     ) -> [Int] {
         let asked = operation.consistency
-        let counts = scene.cluster.reigns.replicaCounts(
-            of: operation.key, sinceNs: operation.startedNs)
+        let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: operation)
         let isRead = operation.name == "GET" || operation.name == "DGET"
         return ([asked] + counts.map(asked.bounded)).flatMap { numbers in
             ofPrimaries

@@ -1,6 +1,5 @@
 internal import Causality
 internal import Engine
-internal import Membership
 internal import Objects
 internal import Placement
 internal import Records
@@ -10,13 +9,13 @@ internal import Records
 final class RemovalChecker: Checker {
     let name = "removed stays removed"
     private(set) var cases = 0
-    private struct Holding: Hashable {
+    private struct Copy: Hashable {
         var node: Int
         var key: ObjectKey
     }
 
     /// What each node stored last in this life. Looked up and never iterated.
-    private var latest: [Holding: Object] = [:]
+    private var latest: [Copy: Object] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard !scene.mayPrune else {
@@ -25,31 +24,25 @@ final class RemovalChecker: Checker {
         }
         switch observation {
         case .stored(let node, let key, let object): noteStore(node, key, object, scene)
-        case .purged(let node, let key, _): latest[Holding(node: node, key: key)] = Object()
+        case .purged(let node, let key, _): latest[Copy(node: node, key: key)] = Object()
         case .ended(let node): latest = latest.filter { $0.key.node != node }
         case .flushed(let node, let shard, _, _):
             let sharding = scene.cluster.sharding(of: node)
             for key in scene.history.keys where sharding.shard(of: key.position) == shard {
-                latest[Holding(node: node, key: key)] = Object()
+                latest[Copy(node: node, key: key)] = Object()
             }
-        case .adopted(let loop, let topology): noteGivenUp(by: loop, topology, scene)
+        case .dropped(let node, let positions):
+            for key in scene.history.keys where positions.contains(key.position) {
+                latest[Copy(node: node, key: key)] = Object()
+            }
+        case .loaded(let node, let key): latest[Copy(node: node, key: key)] = nil
         case .healed: checkReplaced(scene)
         default: break
         }
     }
 
-    /// Who has given a partition up begins with nothing, should it come back.
-    private func noteGivenUp(by loop: Cluster.LoopID, _ topology: Topology, _ scene: Scene) {
-        let (node, sharding) = (scene.cluster[loop.node], scene.cluster.sharding(of: loop.node))
-        for key in scene.history.keys where sharding.shard(of: key.position) == loop.shard {
-            let partition = topology.partitioning.partition(of: key.position)
-            guard !topology.holders(of: partition).contains(node.number) else { continue }
-            latest[Holding(node: loop.node, key: key)] = Object()
-        }
-    }
-
     private func noteStore(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
-        let holding = Holding(node: node, key: key)
+        let holding = Copy(node: node, key: key)
         defer { latest[holding] = object }
         let stored = scene.cluster[node].disk.records[key]
         guard let before = latest[holding] ?? stored.flatMap({ try? Object(decoding: $0) }) else {

@@ -24,10 +24,14 @@ final class RootChecker: Checker {
         for partition in partitioning.all {
             guard let keys = keys[partition] else { continue }
             // A tree speaks of a damaged record until somebody reads it.
-            let copies = cluster.replicas(of: partition)
+            let nodes = cluster.replicas(of: partition)
                 .filter { node in !keys.contains { scene.damage.isCorrupted($0, on: node) } }
-                .compactMap { Copy(of: partition, keys, at: $0, cluster) }
-            for (one, other) in zip(copies, copies.dropFirst()) where one.objects == other.objects {
+            for (first, second) in zip(nodes, nodes.dropFirst()) {
+                let shared = keys.filter { cluster.replicas(of: $0).contains(second) }
+                guard let one = Copy(of: partition, shared, at: first, for: second, cluster),
+                    let other = Copy(of: partition, shared, at: second, for: first, cluster),
+                    one.objects == other.objects
+                else { continue }
                 cases += 1
                 guard one.root != other.root else { continue }
                 scene.fail(self, "partition \(partition) at \(one.name) and \(other.name)")
@@ -41,11 +45,11 @@ final class RootChecker: Checker {
         let root: UInt64
 
         /// Nil while the node counts what it holds, or has stores on their way to the disk.
-        init?(of partition: PartitionID, _ keys: [ObjectKey], at node: Int, _ cluster: Cluster) {
+        init?(of partition: PartitionID, _ keys: [ObjectKey], at node: Int, for peer: Int, _ cluster: Cluster) {
             guard let process = cluster[node].process, process.unwritten.isEmpty else { return nil }
             let shard = cluster.partitioning.shard(of: partition, among: process.shards.count)
             let plane = process.shards[shard].plane
-            guard !plane.hasOpenBatch, let sum = plane.healing.root(of: partition) else {
+            guard !plane.hasOpenBatch, let sum = plane.healing.root(of: partition, with: cluster[peer].number) else {
                 return nil
             }
             name = cluster[node].name

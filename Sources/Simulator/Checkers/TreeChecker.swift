@@ -1,5 +1,6 @@
 internal import AntiEntropy
 internal import Engine
+internal import Membership
 internal import Objects
 internal import Placement
 internal import Records
@@ -31,14 +32,20 @@ final class TreeChecker: Checker {
     }
 
     private func check(_ index: Int, _ scene: Scene) {
+        check(index, nil, scene)
+        guard let counts = scene.cluster[index].disk.facts.topology?.tiers.stored else { return }
+        for share in counts.levels.compactMap(counts.share) { check(index, share, scene) }
+    }
+
+    private func check(_ index: Int, _ share: KeyShare?, _ scene: Scene) {
         let cluster = scene.cluster
-        guard let found = cluster[index].disk.trees(cluster.sharding(of: index)) else {
+        guard let found = cluster[index].disk.trees(cluster.sharding(of: index), share: share?.id) else {
             return scene.fail(self, "\(cluster[index].name) cannot read its trees")
         }
         let partitioning = cluster.sharding(of: index).partitioning
         var sums = found.map { SumTree(isKnown: true, scale: $0.scale) }
         var isExcused = Array(repeating: false, count: partitioning.count)
-        for key in cluster[index].disk.keys {
+        for key in cluster[index].disk.keys where share?.contains(key.bytes) ?? true {
             let partition = partitioning.partition(of: key.position).index
             let record = Record(
                 key: RecordKey.head(of: key), value: cluster[index].disk.records[key] ?? [])

@@ -12,6 +12,8 @@ struct History {
         var words: [[UInt8]]
         var key: ObjectKey
         var consistency: Consistency
+        /// By which its node went when it began.
+        var epoch: UInt64
         var startedNs: UInt64
         /// When its node had read the clock by which it went.
         var clockNs: UInt64
@@ -56,7 +58,7 @@ struct History {
         let key = ObjectKey(request.key)
         var operation = Operation(
             number: number, node: request.node, words: request.words, key: key,
-            consistency: request.consistency, startedNs: request.atNs,
+            consistency: request.consistency, epoch: request.epoch, startedNs: request.atNs,
             clockNs: request.clockNs)
         switch operation.name {
         case "SET":

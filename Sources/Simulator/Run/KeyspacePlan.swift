@@ -19,6 +19,8 @@ struct KeyspacePlan {
     private(set) var changeOneIn = 0
     /// Of each key.
     private let replicas: Int
+    /// The n that keyspaces may have; nil where all have the cluster's.
+    private(set) var replicaRange: ClosedRange<Int>?
     private var random: SeededRandom
 
     init(seed: UInt64, replicas: Int) {
@@ -34,6 +36,12 @@ struct KeyspacePlan {
         changeOneIn = [0, 20, 60].randomElement(using: &random) ?? 0
     }
 
+    /// Changes give keyspaces an n of their own, and are frequent enough for that.
+    mutating func allowReplicas(_ range: ClosedRange<Int>) {
+        replicaRange = range
+        changeOneIn = [15, 40].randomElement(using: &random) ?? 0
+    }
+
     /// For people.
     var text: String {
         let names = keyspaces.map { "\(Text.show($0.prefix)) (\($0.quorums))" }
@@ -46,8 +54,11 @@ struct KeyspacePlan {
     /// Another policy, or the end of one.
     mutating func drawChange() -> TopologyChange {
         let prefix = drawPrefix()
-        return random.oneIn(4)
-            ? .unsetKeyspace(prefix: prefix) : .setKeyspace(prefix: prefix, drawQuorums())
+        guard !random.oneIn(4) else { return .unsetKeyspace(prefix: prefix) }
+        guard let replicaRange else { return .setKeyspace(prefix: prefix, drawQuorums()) }
+        let n = Keyspace.Replicas.number(Int.random(in: replicaRange, using: &random))
+        let quorums = random.oneIn(4) ? drawQuorums() : Quorums()
+        return .setKeyspace(prefix: prefix, quorums, n: random.oneIn(8) ? .default : n)
     }
 
     /// Draws who makes it.

@@ -47,6 +47,11 @@ enum Mistake: Sendable {
         static let finerTrees = Needs(rawValue: 256)
         /// Requests that may last longer than a stage of a move.
         static let patience = Needs(rawValue: 512)
+        /// Partitions that are copied in bulk, slowly; and such as come key by key.
+        static let seeds = Needs(rawValue: 1024)
+        static let noSeeds = Needs(rawValue: 2048)
+        /// Keyspaces with an n of their own.
+        static let tiers = Needs(rawValue: 4096)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -69,6 +74,10 @@ enum Mistake: Sendable {
             .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
             .purges
         case .standInGoesOn: .fallbacks
+        case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
+        case .seedsWithoutTree: .seeds
+        case .purgesWhileSeeding: [.seeds, .purges]
+        case .shedsNothing, .sharesMissStores: .tiers
         case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
         case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:
@@ -94,6 +103,7 @@ enum Mistake: Sendable {
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
         case .standInGoesOn: [.isolation]
         case .skipsDrain: [.loss]
+        case .purgesWhileSeeding: [.longAbsence]
         case .countsStandInsForAll: [.cut]
         default: []
         }

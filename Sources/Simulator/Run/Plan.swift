@@ -110,6 +110,24 @@ struct Plan {
         // Mistakes that have nothing to do with moves show sooner where the members stay.
         if case .none = mistake, RunKind(of: seed) == .data { movesPartitions = true }
         if mistake.needs.contains(.contests) { keepToContests() }
+        if movesPartitions { drawMoves(seed, mistake.needs) }
+    }
+
+    /// Whether disks lose records, or votes.
+    var losesDisks: Bool {
+        faults.contains { [.corruption, .diskPutBack, .wipedNode].contains($0) }
+    }
+
+    /// How partitions are copied, and whether keyspaces have an n of their own. Drawn apart.
+    private mutating func drawMoves(_ seed: UInt64, _ needs: Mistake.Needs) {
+        var apart = SeededRandom(seed: seed &* 3)
+        let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
+        options.bounds.seedBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
+        guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
+        // Not down to one where the only copy may be one that a disk has damaged.
+        let least = losesDisks || apart.oneIn(2) ? 2 : 1
+        keyspaces.allowReplicas(least...max(least, min(options.nodes, options.n + 2)))
+        hasSecondPart = false
     }
 
     private mutating func suit(_ kind: RunKind, _ random: inout SeededRandom) {

@@ -80,7 +80,7 @@ public struct PlantedBug: Sendable {
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
-            .splitMixesTrees, .takesMovedForNew:
+            .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing, .sharesMissStores:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -206,7 +206,17 @@ public struct PlantedBug: Sendable {
         case .fencesByNode: ("who is behind is refused for partitions that have not changed", 300)
         case .splitStrandsHints: ("only one part of a split partition has its hints", 1000)
         case .splitMixesTrees: ("the parts of a split partition get each other's leaves", 100)
-        case .takesMovedForNew: ("a newcomer reads no key before it stores what it is sent", 1000)
+        default: latestDescription(of: bug)
+        }
+    }
+
+    /// Of those that are about copying in bulk, and keyspaces with an n of their own.
+    private static func latestDescription(of bug: DeliberateBug) -> (String, Int) {
+        switch bug {
+        case .purgesWhileSeeding: ("tombstones go while a newcomer has what they delete", 3000)
+        case .seedsWithoutTree: ("what is copied in bulk is in no tree", 100)
+        case .shedsNothing: ("a replica keeps keys that have fewer replicas by now", 100)
+        case .sharesMissStores: ("stores miss the trees of keys with more replicas", 100)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

@@ -38,6 +38,8 @@ final class Reshaping {
     /// Whether admins set other n in this run. Nobody is lost for good then: it might be the only
     /// replica.
     private let changesN: Bool
+    /// The same where a keyspace may have one replica.
+    private let hasSingleCopies: Bool
     /// Whether disks lose records, or votes, in this run. Nobody is lost for good then either: two
     /// copies of a write would be gone, or half of the voters.
     private let losesDisks: Bool
@@ -57,7 +59,8 @@ final class Reshaping {
         joinsLeft = Int.random(in: 1...3, using: &self.random)
         leavesLeft = min(cluster.options.nodes - 1, Int.random(in: 0...2, using: &self.random))
         changesN = self.random.oneIn(3)
-        losesDisks = plan.faults.contains { [.corruption, .diskPutBack, .wipedNode].contains($0) }
+        hasSingleCopies = plan.keyspaces.replicaRange?.contains(1) ?? false
+        losesDisks = plan.losesDisks
     }
 
     func step() {
@@ -146,7 +149,7 @@ final class Reshaping {
     /// Whether no write is acknowledged that only one member has.
     private var mayLose: Bool {
         let options = cluster.options
-        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN
+        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN && !hasSingleCopies
             && !losesDisks && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
             && cluster.members.count > 3
     }

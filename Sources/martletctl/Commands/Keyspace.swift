@@ -7,8 +7,8 @@ extension Command {
         summary: "Policies of keys by their prefixes.",
         details: """
             keyspace list                      Prints all keyspaces.
-            keyspace set PREFIX NAME=QUORUM... Makes a keyspace, or changes what is named of it.
-            keyspace unset PREFIX              Removes a keyspace. No key is touched.
+            keyspace set PREFIX NAME=VALUE...  Makes a keyspace, or changes what is named of it.
+            keyspace unset PREFIX              Removes a keyspace. No key is deleted.
 
             A keyspace says what requests on all keys with its prefix run under: r and w, how many
             replicas must answer a read or store a write; pr and pw, how many of those must be
@@ -17,8 +17,12 @@ extension Command {
             nothing was ever said. The longest prefix that a key begins with decides alone. A
             connection (CONSISTENCY) and a command (DGET, DPUT) may still ask for something else.
 
-              martletctl keyspace set cache: r=1 w=1
-              martletctl keyspace set orders: w=ALL pr=QUORUM
+            n is how many replicas its keys have: 1 to 9, or DEFAULT for the cluster's. Another n is a
+            plan like any other: keys are copied or dropped while clients go on, 'martletctl
+            transfers' shows how far that is, and 'abort' goes back. QUORUM and ALL follow.
+
+              martletctl keyspace set cache: n=2 r=1 w=1
+              martletctl keyspace set orders: n=5 w=QUORUM pr=QUORUM
 
             A majority of the voters (see 'martletctl status') must be there for a change. All nodes
             follow it within moments; one that cannot be reached does when it is back.
@@ -34,22 +38,23 @@ extension Command {
                 return try KeyspaceText.unset(words[1], invocation)
             default:
                 throw .usage(
-                    "usage: martletctl keyspace list | set PREFIX NAME=QUORUM... | unset PREFIX")
+                    "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX")
             }
         })
 }
 
 private enum KeyspaceText {
     private static let quorums = ["r", "w", "pr", "pw", "dw"]
+    private static let names = quorums + ["n"]
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
         let rest = text(ofSettings: report["settings"])
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys are under " + rest }
-        var table = Table([("prefix", .left)] + quorums.map { ($0, .right) })
+        var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
             table.append(
-                [keyspace["prefix"]?.string ?? ""] + quorums.map { text(keyspace[$0]) ?? "-" })
+                [keyspace["prefix"]?.string ?? ""] + names.map { text(keyspace[$0]) ?? "-" })
         }
         let doubts = keyspaces.map { doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ") }.joined()
         return table.text + doubts + "All else is under " + rest
@@ -73,11 +78,8 @@ private enum KeyspaceText {
         for word in words {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard sides[0] != "n" else {
-                throw .usage("n is the same for all keys: 'martletctl replicas N' changes it")
-            }
-            guard sides.count == 2, quorums.contains(String(sides[0])) else {
-                throw .usage("a quorum is set by r=, w=, pr=, pw= or dw=, not by '\(word)'")
+            guard sides.count == 2, names.contains(String(sides[0])) else {
+                throw .usage("a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by '\(word)'")
             }
             guard !members.contains(where: { $0.name == sides[0] }) else {
                 throw .usage("'\(sides[0])' is given twice")
@@ -87,12 +89,12 @@ private enum KeyspaceText {
         let body = try invocation.client.send("PUT", path(prefix), body: .object(members))
         return try invocation.show(body) { report in
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }
-            let set = quorums.compactMap { name in
+            let set = names.compactMap { name in
                 text(keyspace?[name]).map { "\(name) = \($0)" }
             }
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all" : set.joined(separator: ", ") + "; the rest")
-                + " as each node is set\n"
+                + " as each node is set\n" + (members.contains { $0.name == "n" } ? plan(report) : "")
         }
     }
 
@@ -100,9 +102,14 @@ private enum KeyspaceText {
         _ prefix: String, _ invocation: CommandInvocation
     ) throws(Failure) -> String {
         let body = try invocation.client.send("DELETE", path(prefix), body: [:])
-        return try invocation.show(body) { _ in
-            "Keyspace '\(Table.printable(prefix))' is removed\n"
+        return try invocation.show(body) { report in
+            "Keyspace '\(Table.printable(prefix))' is removed\n" + plan(report)
         }
+    }
+
+    private static func plan(_ report: JSON) -> String {
+        report["moving"] == .bool(true)
+            ? "There is a plan: 'martletctl transfers --watch' shows how far it is.\n" : ""
     }
 
     private static func path(_ prefix: String) -> String {

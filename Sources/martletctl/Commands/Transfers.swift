@@ -166,6 +166,7 @@ enum TransferText {
 
     private static func stage(_ name: String) -> String {
         switch name {
+        case "seeding": "copied"
         case "filling": "filled"
         case "serving": "handed over"
         default: name

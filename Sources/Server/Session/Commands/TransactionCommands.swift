@@ -211,7 +211,10 @@ struct TransactionCommands: CommandHandler {
                     words: commands[index].words, quorums: quorums(commands[index]))
             })
         state.execution?.expect(kind == .whole ? .whole : .slot(indices))
-        submitPart(KeyRequest(key: key, operation: .transaction(transaction)))
+        let narrowest = desk.rules.narrowest {
+            watches.map(\.key) + transaction.commands.flatMap { CommandTable.keys(in: $0.words) }
+        }
+        submitPart(KeyRequest(key: narrowest ?? key, operation: .transaction(transaction)))
     }
 
     private func submitPart(_ request: KeyRequest) {
