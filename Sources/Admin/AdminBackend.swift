@@ -37,7 +37,7 @@ public protocol AdminBackend: Sendable {
     func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport
     /// Splits partitions until they are so many, and returns once that is made.
     func split(into partitions: Int) throws(AdminError) -> TransferReport
-    /// Gives all keys so many replicas, and returns once that is planned.
+    /// Sets the cluster's number of replicas, and returns once that is planned.
     func replicate(_ n: Int) throws(AdminError) -> TransferReport
     /// As `transfers`, with how good the goal is: that takes longer.
     func plan() throws(AdminError) -> TransferReport

@@ -18,7 +18,7 @@ public import Settings
 ///     POST /v1/repair     `RepairOrder`: replicas compare what they hold now
 ///     GET  /v1/keyspaces  `KeyspaceReport`
 ///     PUT  /v1/keyspaces  makes the keyspace `?prefix=` (percent-encoded), or changes what is
-///                         named of it: `{"r": 1, "w": "QUORUM", "pw": "DEFAULT"}`
+///                         named of it: `{"n": 2, "r": 1, "w": "QUORUM", "pw": "DEFAULT"}`
 ///     DELETE /v1/keyspaces   removes the keyspace `?prefix=`
 ///     GET  /v1/transfers  `TransferReport`
 ///     POST /v1/leave      `{"nodes": [3]}`: members give up what they hold, and leave then
@@ -26,7 +26,7 @@ public import Settings
 ///     POST /v1/zone       `{"node": 3, "zone": "b"}` puts a member into another zone
 ///     POST /v1/replace    `{"node": 3, "by": 4}`: a member takes the place of one that is lost
 ///     POST /v1/partitions `{"partitions": 512}` splits partitions until they are so many
-///     POST /v1/replicas   `{"n": 5}` gives all keys so many replicas
+///     POST /v1/replicas   `{"n": 5}` sets the cluster's number of replicas
 ///     GET  /v1/plan       `TransferReport`, with all of `PlanReport`
 ///     POST /v1/commit     begins the plan; with `{"plan": 17}` only if it has that number
 ///     POST /v1/pause, /v1/resume, /v1/abort   likewise

@@ -35,8 +35,8 @@ public struct KeyspaceReport: Sendable {
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
-    /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it yet.
-    /// `doubt` says what reads may miss, or is null.
+    /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
+    /// yet. `doubt` says what reads may miss, or is null.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [

@@ -107,6 +107,8 @@ public struct StatusReport: Sendable {
     public var consensus: Consensus
     public var partitions: Int
     public var n: Int
+    /// The greatest n of any keyspace, where that is more.
+    public var nMax: Int?
     public var r: Int
     public var w: Int
     /// What the operator of the node that was asked may not have meant.
@@ -172,8 +174,8 @@ public struct StatusReport: Sendable {
     ///     {"node": {"id", "number", "version", "uptime_seconds", "ready", "unreadiness", "shards",
     ///               "connected_clients", "keys", "memory_bytes", "disk_free_bytes",
     ///               "disk_state", "unclean_starts"},
-    ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "r", "w", "doubts",
-    ///                  "keyspaces", "moving", "plan"},
+    ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "n_max", "r", "w",
+    ///                  "doubts", "keyspaces", "moving", "plan"},
     ///      "consensus": {"term", "leader", "voters", "learners", "voters_heard",
     ///                    "commit_index", "last_index", "log_bytes"},
     ///      "members": [{"id", "number", "client_address", "peer_address", "admin_address",
@@ -210,6 +212,7 @@ public struct StatusReport: Sendable {
                 "authority": consensus.leader.map(JSON.integer) ?? nil,
                 "partitions": .integer(partitions),
                 "n": .integer(n),
+                "n_max": .integer(nMax ?? n),
                 "r": .integer(r),
                 "w": .integer(w),
                 "doubts": .array(doubts.map(JSON.string)),

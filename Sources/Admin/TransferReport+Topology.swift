@@ -18,9 +18,9 @@ extension TransferReport {
                 nodes[index][keyPath: figure] += 1
             }
         }
-        let changes = topology.keyChanges
+        let changes = KeyChanges(topology)
         for partition in topology.partitioning.all {
-            let moves = Moves(of: partition, in: topology, changes(partition))
+            let moves = Moves(of: partition, in: topology, changes[partition])
             count(moves.replicas, as: \.vnodes)
             count(moves.wanted, as: \.vnodesWanted)
             count(moves.getting, as: \.vnodesToGet)

@@ -79,7 +79,9 @@ public struct Holding: Sendable {
     public func isShown(_ id: UInt64, by node: NodeNumber) -> Bool {
         let other = transfer?.counterpart == node ? transfer?.outsider.flatMap(index) : nil
         return [index(of: node), place(of: node), other].compactMap(\.self).contains { place in
-            [tiers.counts, tiers.next ?? tiers.counts].contains { $0.share(at: place)?.id ?? 0 == id }
+            [tiers.counts, tiers.next ?? tiers.counts].contains {
+                $0.share(at: place)?.id ?? 0 == id
+            }
         }
     }
 }

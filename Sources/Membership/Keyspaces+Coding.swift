@@ -19,7 +19,8 @@ extension Keyspaces {
         bytes.appendVarint(UInt64(count))
         for keyspace in all {
             bytes.appendSized(keyspace.prefix)
-            Policy(quorums: keyspace.quorums, n: keyspace.n.map { .number($0) }).encode(into: &bytes)
+            Policy(quorums: keyspace.quorums, n: keyspace.n.map { .number($0) }).encode(
+                into: &bytes)
         }
     }
 

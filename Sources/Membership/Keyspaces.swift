@@ -14,7 +14,7 @@ public struct Keyspaces: Hashable, Sendable {
 
     public init() { self.init(ascending: []) }
 
-    /// - Precondition: `all` is ascending by prefix, without equal ones.
+    /// - Parameter all: ascending by prefix, without equal ones, as `PrefixIndex` needs them.
     init(ascending all: [Keyspace]) {
         self.all = all
         finder = PrefixIndex(ascending: all.map(\.prefix))

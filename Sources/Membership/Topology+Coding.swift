@@ -4,9 +4,9 @@ internal import Placement
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //
 //     version (1) = 9, or 8 where all keys are at all replicas, or 7 where partitions were never
-//         split besides, or 6 without a plan besides, or 5 where nothing is moved besides, or 4 where
-//         all fences are the epoch besides, or 3 without lost members besides, or 2 without keyspaces
-//         besides
+//         split besides, or 6 without a plan besides, or 5 where nothing is moved besides, or 4
+//         where all fences are the epoch besides, or 3 without lost members besides, or 2 without
+//         keyspaces besides
 //     cluster id (16)
 //     epoch (8, big-endian)
 //     n (1)
@@ -87,7 +87,7 @@ extension Topology {
             bytes.appendVarint(UInt64(lost.count))
             for member in lost { bytes.appendBigEndian(member.number.rawValue) }
         }
-        if version >= 5 { encodeFences(into: &bytes) }
+        if version >= 5 { FenceRuns.encode(fences, epoch: epoch, into: &bytes) }
         if version >= 6 {
             bytes.appendVarint(UInt64(leaving.count))
             for member in leaving { bytes.appendBigEndian(member.number.rawValue) }
@@ -120,9 +120,12 @@ extension Topology {
         for _ in 0..<count { members.append(try Member(from: &reader)) }
         let keyspaces = version >= 3 ? try Keyspaces(from: &reader) : Keyspaces()
         if version >= 4 { try Self.mark(\.isLost, from: &reader, &members) }
-        let runs = version >= 5 ? try Self.readFences(from: &reader, epoch: epoch) : nil
+        let runs = version >= 5 ? try FenceRuns.read(from: &reader, epoch: epoch) : nil
         if version >= 6 { try Self.mark(\.isLeaving, from: &reader, &members) }
-        let transfers = version >= 6 ? try Self.readTransfers(from: &reader) : []
+        var transfers: [Transfer] = []
+        for _ in 0..<(version >= 6 ? try reader.readCount(max: Partitioning.countMax) : 0) {
+            transfers.append(try Transfer(from: &reader))
+        }
         let hasGoal = version >= 6 ? try reader.readByte() == 1 : false
         let goal = hasGoal ? try PlacementTable(from: &reader) : nil
         let splitEpoch = version >= 8 ? try reader.readVarint() : 0
@@ -138,7 +141,27 @@ extension Topology {
         if let defect { throw .invalid(defect) }
     }
 
-    private func encodeFences(into bytes: inout [UInt8]) {
+    /// The first invariant that does not hold, in words.
+    var defect: String? { TopologyAudit(topology: self).defect }
+
+    /// Reads for which members something holds.
+    private static func mark(
+        _ property: WritableKeyPath<Member, Bool>, from reader: inout ByteReader,
+        _ members: inout [Member]
+    ) throws(DecodingError) {
+        for _ in 0..<(try reader.readCount(max: membersMax)) {
+            let number = NodeNumber(rawValue: try reader.readBigEndian())
+            guard let index = members.firstIndex(where: { $0.number == number }),
+                !members[index][keyPath: property]
+            else { throw .invalid("lost or leaving member") }
+            members[index][keyPath: property] = true
+        }
+    }
+}
+
+/// Neighbours mostly have the same fence.
+private enum FenceRuns {
+    static func encode(_ fences: [UInt64], epoch: UInt64, into bytes: inout [UInt8]) {
         var runs: [(count: UInt64, fence: UInt64)] = []
         for fence in fences {
             if let last = runs.last, last.fence == fence {
@@ -154,7 +177,7 @@ extension Topology {
         }
     }
 
-    private static func readFences(
+    static func read(
         from reader: inout ByteReader, epoch: UInt64
     ) throws(DecodingError) -> [UInt64] {
         var fences: [UInt64] = []
@@ -165,91 +188,5 @@ extension Topology {
             fences.append(contentsOf: repeatElement(epoch - age, count: count))
         }
         return fences
-    }
-
-    private static func readTransfers(
-        from reader: inout ByteReader
-    ) throws(DecodingError) -> [Transfer] {
-        var transfers: [Transfer] = []
-        for _ in 0..<(try reader.readCount(max: Partitioning.countMax)) {
-            transfers.append(try Transfer(from: &reader))
-        }
-        return transfers
-    }
-
-    /// Reads for which members something holds.
-    private static func mark(
-        _ property: WritableKeyPath<Member, Bool>, from reader: inout ByteReader,
-        _ members: inout [Member]
-    ) throws(DecodingError) {
-        for _ in 0..<(try reader.readCount(max: membersMax)) {
-            let number = NodeNumber(rawValue: try reader.readBigEndian())
-            guard let index = members.firstIndex(where: { $0.number == number }),
-                !members[index][keyPath: property]
-            else { throw .invalid("lost or leaving member") }
-            members[index][keyPath: property] = true
-        }
-    }
-
-    /// The first invariant that does not hold, in words.
-    var defect: String? {
-        guard epoch > 0, epoch < .max else { return "epoch" }
-        guard (1...PlacementTable.replicasMax).contains(n) else { return "n" }
-        var previous: UInt16 = 0
-        var ids: Set<UniqueID> = []
-        for member in members {
-            guard member.number.rawValue > previous else { return "members not ascending" }
-            previous = member.number.rawValue
-            if let defect = member.description.defect { return defect }
-            guard ids.insert(member.id).inserted else { return "an id twice" }
-        }
-        guard nextNumber.rawValue > previous else { return "next number" }
-        let replicas = min(nMax, members.count)
-        let isBetween = isMoving && (plan != nil || placement.replicaCount <= nMax)
-        guard isBetween || placement.replicaCount == replicas else { return "replica count" }
-        guard fences.count == partitioning.count else { return "fences" }
-        guard splitEpoch <= epoch, (splitEpoch > 0) == (partitioning.doublings > 0) else {
-            return "epoch of the split"
-        }
-        let holders = placement.members + (goal?.members ?? [])
-        guard holders.allSatisfy({ member($0) != nil }) else { return "a replica is not a member" }
-        guard goal != nil || tiers == Tiers(counts: wantedCounts) else { return "tiers" }
-        return transfersDefect ?? keyspaces.defect(n: n)
-    }
-
-    private var transfersDefect: String? {
-        if let plan, goal == nil || plan.number > epoch { return "plan" }
-        if let goal {
-            guard goal.partitioning == partitioning, goal.replicaCount <= placement.replicaCount
-            else { return "goal" }
-        }
-        for (index, transfer) in transfers.enumerated() {
-            let isNext = index == 0 || transfers[index - 1].partition < transfer.partition
-            guard isNext, partitioning.contains(transfer.partition), transfer.since <= epoch else {
-                return "transfer"
-            }
-            if let defect = defect(of: transfer) { return defect }
-        }
-        let resizing = transfers.count { $0.kind == .resize && $0.isJoint }
-        return resizing == (tiers.next == nil ? 0 : partitioning.count) ? nil : "resizing"
-    }
-
-    private func defect(of transfer: Transfer) -> String? {
-        let row = placement.replicas(of: transfer.partition)
-        let parties = [transfer.newcomer, transfer.leaver].compactMap(\.self)
-        guard transfer.kind == .whole else {
-            let count = transfer.kind == .exchange && transfer.isJoint ? 2 : 1
-            let isSound =
-                parties.count == count && parties.allSatisfy(row.contains)
-                && transfer.stage != .seeding
-            return isSound ? nil : "parties of a transfer"
-        }
-        guard transfer.outsider.map({ member($0) != nil && !row.contains($0) }) ?? true,
-            transfer.counterpart.map({ row.contains($0) }) ?? true, transfer.stage != .dropping
-        else { return "parties of a transfer" }
-        guard transfer.stage != .serving else { return nil }
-        let next =
-            row.count + (transfer.newcomer == nil ? 0 : 1) - (transfer.leaver == nil ? 0 : 1)
-        return 1...placement.replicaCount ~= next ? nil : "too many or too few replicas"
     }
 }

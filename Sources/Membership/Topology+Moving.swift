@@ -55,7 +55,8 @@ extension Topology {
         } else if let newcomer = transfer.newcomer {
             row.append(newcomer)
         }
-        if let wanted = goal?.replicas(of: transfer.partition), tiers.counts.agree(wanted, row[...]) {
+        if let wanted = goal?.replicas(of: transfer.partition), tiers.counts.agree(wanted, row[...])
+        {
             return Array(wanted)
         }
         return row
@@ -205,7 +206,7 @@ extension Topology {
         var begun: [Transfer] = []
         let levels = tiers.counts.levels
         for partition in ordered {
-            let transfer = nextTransfer(of: partition, to: goal.replicas(of: partition), levels)
+            let transfer = Transfer.next(of: partition, to: goal, levels, in: self)
             // Nobody gives up what only he has.
             guard self.row(after: transfer).contains(where: { standing(of: $0) == .member }) else {
                 continue
@@ -220,46 +221,6 @@ extension Topology {
         transfers = (transfers + begun).sorted { $0.partition < $1.partition }
     }
 
-    /// What brings a partition nearer to the replicas that it is to have: the keys with the fewest
-    /// first.
-    ///
-    /// - Parameter levels: how many replicas keys have, ascending.
-    private func nextTransfer(
-        of partition: PartitionID, to wanted: ArraySlice<NodeNumber>, _ levels: [Int]
-    ) -> Transfer {
-        let row = Array(placement.replicas(of: partition))
-        func transfer(from leaver: NodeNumber?, to newcomer: NodeNumber?) -> Transfer {
-            let isInside = newcomer.map(row.contains) ?? false
-            return Transfer(
-                partition: partition, newcomer: newcomer, leaver: leaver,
-                stage: newcomer == nil || isInside ? .announced : .seeding, since: epoch,
-                kind: isInside ? .exchange : .whole)
-        }
-        func lostFirst(_ nodes: [NodeNumber]) -> NodeNumber? {
-            nodes.first { standing(of: $0) != .member } ?? nodes.first
-        }
-        let levels = levels.filter { $0 < row.count }
-        for count in levels {
-            let going = row.prefix(count).filter { !wanted.prefix(count).contains($0) }
-            let coming = wanted.prefix(count).filter { !row.prefix(count).contains($0) }
-            if let newcomer = coming.first(where: row.contains) {
-                return transfer(from: lostFirst(going), to: newcomer)
-            }
-            if let newcomer = coming.first,
-                let leaver = lostFirst(going.filter { !wanted.contains($0) })
-            {
-                return transfer(from: leaver, to: newcomer)
-            }
-        }
-        let leavers = row.filter { !wanted.contains($0) }
-        if let newcomer = wanted.first(where: { !row.contains($0) }) {
-            return transfer(from: lostFirst(leavers), to: newcomer)
-        }
-        // Who goes from an earlier place would have others move up to keys that they do not have.
-        let last = lostFirst(leavers.filter(row[(levels.last ?? 0)...].contains))
-        return transfer(from: last ?? lostFirst(leavers), to: last == nil ? row.last : nil)
-    }
-
     /// Whether all partitions have the replicas that they are to have, and none is on its way.
     var isAtGoal: Bool {
         guard transfers.isEmpty, let goal else { return false }
@@ -268,7 +229,7 @@ extension Topology {
         }
     }
 
-    /// Then keys get as many of them as they are to have; after that everything is where it is to be.
+    /// Then keys get as many of them as they are to have; after that all is in its place.
     private mutating func finishPlan() {
         guard isAtGoal, let goal else { return }
         placement = goal

@@ -1,4 +1,4 @@
-public import Essentials
+internal import Essentials
 public import Placement
 
 /// Who is to hold what, and what admins say to that.
@@ -8,32 +8,8 @@ extension Topology {
 
     /// Vnodes that have yet to get keys.
     public var movesLeft: Int {
-        let changes = keyChanges
-        return partitioning.all.reduce(0) { $0 + changes($1).getting.count }
-    }
-
-    /// Who is to get keys of a partition that it does not have, and who is to give some up.
-    public var keyChanges: (PartitionID) -> (getting: [NodeNumber], giving: [NodeNumber]) {
-        guard let goal else { return { _ in ([], []) } }
-        let (before, wanted) = (tiers.counts, wantedCounts)
-        let counts = (before.prefixes + (tiers.next?.prefixes ?? []) + wanted.prefixes + [[]]).map {
-            [before.count(of: $0), (tiers.next ?? before).count(of: $0), wanted.count(of: $0)]
-        }
-        let distinct = Set(counts)
-        return { partition in
-            let (holding, row) = (holding(of: partition), goal.replicas(of: partition))
-            let sets = distinct.map {
-                (now: holding.replicas($0[0], next: $0[1]).primaries, then: row.prefix($0[2]))
-            }
-            return (
-                row.filter { node in
-                    sets.contains { $0.then.contains(node) && !$0.now.contains(node) }
-                },
-                holding.row.filter { node in
-                    sets.contains { $0.now.contains(node) && !$0.then.contains(node) }
-                }
-            )
-        }
+        let changes = KeyChanges(self)
+        return partitioning.all.reduce(0) { $0 + changes[$1].getting.count }
     }
 
     /// Whether the member has come with the plan, and is yet to get its share.

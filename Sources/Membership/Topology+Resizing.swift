@@ -15,8 +15,8 @@ extension Topology {
         }
     }
 
-    /// Makes those changes of counts that nobody notices, since no partition has that many replicas.
-    /// So keys that have enough get no more when partitions do.
+    /// Makes those changes of counts that nobody notices, since no partition has that many
+    /// replicas. So keys that have enough get no more when partitions do.
     mutating func settleCounts() {
         let wanted = wantedCounts
         guard tiers.counts != wanted else { return }
@@ -33,6 +33,7 @@ extension Topology {
     /// - Precondition: no partition is on its way, all have `replicaCount` replicas, and the counts
     ///   are settled.
     mutating func beginResizing() {
+        invariant(transfers.isEmpty && tiers.next == nil, "partitions are on their way")
         let wanted = wantedCounts
         let pairs = tiers.counts.pairs(with: wanted)
         let raised = pairs.filter { $0.own < $0.other }.map(\.own).min()
@@ -82,11 +83,16 @@ extension Topology {
     private func mustWithdraw(from next: ReplicaCounts) -> Bool {
         if placement.members.contains(where: { standing(of: $0) != .member }) { return true }
         guard plan?.state == .running else { return false }
-        let wanted = wantedCounts
-        return (tiers.counts.prefixes + next.prefixes + wanted.prefixes + [[]]).contains { prefix in
-            let count = tiers.counts.count(of: prefix)
-            let step = next.count(of: prefix) - count
-            return step != 0 && step != (wanted.count(of: prefix) - count).signum()
+        return tiers.counts.isDetour(next, to: wantedCounts)
+    }
+}
+
+extension ReplicaCounts {
+    /// Whether some keys would get further from `wanted` by going on to `next`.
+    fileprivate func isDetour(_ next: ReplicaCounts, to wanted: ReplicaCounts) -> Bool {
+        (prefixes + next.prefixes + wanted.prefixes + [[]]).contains { prefix in
+            let step = next.count(of: prefix) - count(of: prefix)
+            return step != 0 && step != (wanted.count(of: prefix) - count(of: prefix)).signum()
         }
     }
 }

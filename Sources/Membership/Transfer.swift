@@ -3,15 +3,16 @@ public import Placement
 
 /// A partition on its way to other replicas: one node gets its keys, or gives them up, or both.
 ///
-/// Once the bulk is copied, writes need their numbers among the replicas of before *and* among those
-/// to come; reads ask the former first, and then the latter. Each stage is an entry of the log of
-/// the members. The next one begins when everybody who holds the keys serves by this one and has
-/// nothing under way from before: so no request fails for it, and nobody ever reads where others do
-/// not write.
+/// Once the bulk is copied, writes need their numbers among the replicas of before *and* among
+/// those to come; reads ask the former first, and then the latter. Each stage is an entry of the
+/// log of the members. The next one begins when everybody who holds the keys serves by this one and
+/// has nothing under way from before: so no request fails for it, and nobody ever reads where
+/// others do not write.
 public struct Transfer: Hashable, Sendable {
     public enum Stage: UInt8, CaseIterable, Sendable {
         /// The newcomer copies what some replica has, in bulk. Nobody writes to it, and nobody
-        /// purges tombstones: what it has copied may be deleted meanwhile.
+        /// purges tombstones: what it has copied may be deleted meanwhile. Only where it is new to
+        /// the partition.
         case seeding = 5
         /// Both are written to, and the replicas of before are read. Whoever has not heard of it is
         /// served.
@@ -36,8 +37,8 @@ public struct Transfer: Hashable, Sendable {
         case whole = 0
         /// Two replicas exchange their places: the newcomer's is the later one so far.
         case exchange = 1
-        /// Keys go from `Tiers.counts` to `Tiers.next`: one of the replicas gets them, or gives them
-        /// up. All partitions are on this way together.
+        /// Keys go from `Tiers.counts` to `Tiers.next`: one of the replicas gets them, or gives
+        /// them up. All partitions are on this way together.
         case resize = 2
     }
 
@@ -98,8 +99,8 @@ public struct Transfer: Hashable, Sendable {
     /// The one who is read, and does not count among the other replicas.
     public var counterpart: NodeNumber? { stage == .serving ? newcomer : leaver }
 
-    /// Who has to tell that the stage is done: that all is there which others hold of the partition,
-    /// or that all is gone which is to go.
+    /// Who has to tell that the stage is done: that all is there which others hold of the
+    /// partition, or that all is gone which is to go.
     public var verifier: NodeNumber? { newcomer ?? leaver }
 }
 

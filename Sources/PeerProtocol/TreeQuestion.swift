@@ -27,8 +27,8 @@ internal import Essentials
 //                  all), varint count; each u16 (little endian) the place of a digest
 //                  (in both, places ascend)
 //     3 behind     u64 ms since 1970 (little endian)
-//     4 records    record key to go on from (varint length first; empty: that was all), u8 the scale
-//                  of the sender's tree, records (varint length first; see `PackedRecords`)
+//     4 records    record key to go on from (varint length first; empty: that was all), u8 the
+//                  scale of the sender's tree, records (varint length first; see `PackedRecords`)
 
 /// A run of segments of a partition, and a hash of what the sender holds in it.
 public struct TreeNode: Sendable, Equatable {

@@ -14,6 +14,7 @@ extension PlacementTable {
     public func nested(
         _ counts: [Int], members: [Capacity], previous: PlacementTable? = nil
     ) -> PlacementTable {
+        invariant(Set(nodes).isSubset(of: members.map(\.node)), "a replica is no member")
         let counts = counts.filter { $0 < replicaCount }
         guard !counts.isEmpty else { return self }
         var nesting = Nesting(self, members: members, previous: previous ?? self)

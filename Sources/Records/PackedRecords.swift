@@ -4,8 +4,8 @@ internal import Hashing
 /// Records one behind the other in one array: many are read, sent and stored without an allocation
 /// for each.
 ///
-/// On the wire. Never reorder or reuse: for each record its key and its value, each with its size (a
-/// varint) before it.
+/// On the wire. Never reorder or reuse: for each record its key and its value, each with its size
+/// (a varint) before it.
 public struct PackedRecords: Sendable, Equatable {
     /// Where a record lies in `bytes`.
     public struct Place: Sendable {

@@ -6,14 +6,15 @@ extension Setting {
             """
             A cluster of fewer nodes keeps as many replicas as it has nodes. Storage, write traffic
             and the work of repair grow with n. 3 lets one node be away while reads still see every
-            write (r + w > n), 5 lets two. 'martletctl replicas' changes it in a running cluster.
+            write (r + w > n), 5 lets two. 'martletctl replicas' changes it in a running cluster,
+            'martletctl keyspace' for the keys of a prefix.
             """),
         Setting(
             .replication, "r", \.r, ReplicaQuorum(), default: "QUORUM", isChangeable: true,
             agreement: .same,
             "replicas that must answer a read",
             """
-            QUORUM is more than half of the cluster's n. With r + w > n, a read sees every
+            QUORUM is more than half of the key's n. With r + w > n, a read sees every
             acknowledged write that no network partition has kept from it; less is warned about.
             With 1, reads are faster and may show an older value; with n, they fail when fewer than
             n nodes are left. At most n, and capped to the replicas that a key really has. A
@@ -26,7 +27,7 @@ extension Setting {
             "replicas that must store a write",
             """
             Every write goes to all n; it is acknowledged when w have it, fallbacks included. QUORUM
-            is more than half of the cluster's n. With 1, an acknowledged write is lost if that one
+            is more than half of the key's n. With 1, an acknowledged write is lost if that one
             disk dies before the others have it; with n, writes fail when fewer than n nodes are
             left. At most n, and capped to the replicas that a key really has. A keyspace changes it
             for the keys of a prefix ('martletctl keyspace'), CONSISTENCY for one connection, DPUT

@@ -49,7 +49,8 @@ struct Clients {
         requests.append(
             Request(
                 node: node, words: words, consistency: terms.consistency,
-                isUnderKeyspace: terms.isUnderKeyspace, epoch: terms.epoch, sentNs: sentNs, atNs: atNs,
+                isUnderKeyspace: terms.isUnderKeyspace, epoch: terms.epoch, sentNs: sentNs,
+                atNs: atNs,
                 clockNs: clockNs ?? atNs, connection: connection))
         let number = UInt64(requests.count)
         open.append(number)

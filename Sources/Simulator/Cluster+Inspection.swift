@@ -84,7 +84,9 @@ extension Cluster {
 
     /// The nodes that should hold a key.
     func replicas(of key: ObjectKey) -> [Int] {
-        Array(replicas(of: partitioning.partition(of: key.position)).prefix(counts.count(of: key.bytes)))
+        Array(
+            replicas(of: partitioning.partition(of: key.position)).prefix(
+                counts.count(of: key.bytes)))
     }
 
     func replicas(of partition: PartitionID) -> [Int] {

@@ -141,7 +141,9 @@ final class Cluster {
     var members: [Machine] { nodes.filter { !$0.isRetired } }
 
     /// Who should hold what is what this topology says.
-    func follow(_ topology: Topology) { (placement, counts) = (topology.placement, topology.tiers.counts) }
+    func follow(_ topology: Topology) {
+        (placement, counts) = (topology.placement, topology.tiers.counts)
+    }
 
     /// A node that has a disk and is part of no cluster.
     func addNode() {

@@ -149,10 +149,11 @@ struct Disk {
         return true
     }
 
-    /// The trees of a share of the keys, or of all, as the log has them; nil where it cannot be read.
+    /// The trees of a share of the keys, or of all, as the log has them; nil if it is unreadable.
     func trees(_ sharding: Sharding, share: UInt64? = nil) -> [SumTree]? {
         var trees = Array(
-            repeating: SumTree(isKnown: records.isEmpty && share == nil), count: sharding.partitioning.count)
+            repeating: SumTree(isKnown: records.isEmpty && share == nil),
+            count: sharding.partitioning.count)
         let found = scan(.trees, from: TreeLog.keysStart, to: TreeLog.keysEnd, .unlimited).records
         for record in found where TreeLog.share(in: record.key) == share {
             guard (try? TreeLog.apply(record.value, to: &trees, sharding.partitioning)) != nil

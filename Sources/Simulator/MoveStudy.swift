@@ -109,7 +109,8 @@ public struct MoveStudy {
                 figures.moves += 1
             }
             let done = topology.transfers.filter { filledAtMs[$0] ?? 0 <= nowMs }
-            let progress = MoveProgress(settledEpoch: topology.epoch, verified: done.map(\.partition))
+            let progress = MoveProgress(
+                settledEpoch: topology.epoch, verified: done.map(\.partition))
             if let next = topology.movingOn({ _ in progress }) { figures.logBytes += commit(next) }
         }
     }

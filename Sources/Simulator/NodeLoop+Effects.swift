@@ -111,9 +111,13 @@ extension NodeLoop {
     private func later(_ work: @escaping (NodeLoop) -> Void) {
         let delayNs = cluster.random.durationNs(
             upToMs: cluster.weather.syncMs * cluster[index].diskSlowness)
-        cluster.plan(.due(place) { [unowned cluster, unowned process, unowned state, index, shard] in
-            work(NodeLoop(cluster: cluster, process: process, index: index, shard: shard, state: state))
-        }, inNs: delayNs)
+        cluster.plan(
+            .due(place) { [unowned cluster, unowned process, unowned state, index, shard] in
+                work(
+                    NodeLoop(
+                        cluster: cluster, process: process, index: index, shard: shard, state: state
+                    ))
+            }, inNs: delayNs)
     }
 
     /// The loop hears of it some time after it is done.
@@ -136,7 +140,9 @@ extension NodeLoop {
                 cluster.observer?(.loaded(node: index, key))
             }
             // Whether or not it is there, nobody may be told.
-            if cluster[index].diskSlowness == 1 || !cluster.random.oneIn(8) { result = loading.result }
+            if cluster[index].diskSlowness == 1 || !cluster.random.oneIn(8) {
+                result = loading.result
+            }
         }
         later { $0.apply(.bulkDone(result)) }
     }

@@ -216,7 +216,10 @@ private final class ScanTask {
     private func run(_ effects: [ScanRound.Effect]) {
         for effect in effects {
             switch effect {
-            case .read: cluster.scans.scanHeld(round.scan, place) { self.apply(.told($0, by: self.round.own)) }
+            case .read:
+                cluster.scans.scanHeld(round.scan, place) {
+                    self.apply(.told($0, by: self.round.own))
+                }
             case .ask(let node, let words):
                 cluster.scans.call(words, on: Int(node.rawValue), from: place) {
                     self.apply(.told(ScanAnswer($0), by: node))

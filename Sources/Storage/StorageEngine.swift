@@ -28,11 +28,11 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// An error is final: the engine may no longer be trusted to write, and the process should end.
     func write(_ batch: borrowing WriteBatch, mayStall: Bool) throws(StorageError) -> WriteResult
 
-    /// Puts records in as one table file, past the log and the memtables; each replaces what there is
-    /// under its key. They are durable when this returns, and after an error there or not, but all
-    /// alike. Blocks: never on a loop.
+    /// Puts records in as one table file, past the log and the memtables; each replaces what there
+    /// is under its key. They are durable when this returns, and after an error there or not, but
+    /// all alike. Blocks: never on a loop.
     ///
-    /// - Precondition: their keys ascend.
+    /// - Parameter chunks: their keys ascend, from the first of the first to the last of the last.
     func ingest(_ chunks: [PackedRecords], into family: Family) throws(StorageError)
 
     /// Makes everything durable that was written before the call. Blocks for an fsync.

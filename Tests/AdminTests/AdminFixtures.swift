@@ -206,7 +206,7 @@ final class FixedBackend: AdminBackend {
     }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
     ) throws(AdminError) -> KeyspaceReport {
         try check()
         let keyspace = Keyspace(prefix: prefix, quorums: quorums)

@@ -92,7 +92,7 @@ import Testing
                 .map { Record(key: $0.key, value: $0.value) }
             let (found, changes) = TreeLog.begin(
                 sorted, partitioning, loops: loops, holdsData: false)
-            #expect(found == trees)
+            #expect(found.whole == trees)
             for change in changes {
                 switch change {
                 case .put(_, let key, let value): records[key] = value
@@ -133,13 +133,13 @@ import Testing
             }
         }
         let records = [Record(key: TreeLog.key(loop: 0, 1), value: value)]
-        let found = TreeLog.begin(records, rings[2], loops: 3, holdsData: true).trees
+        let found = TreeLog.begin(records, rings[2], loops: 3, holdsData: true).trees.whole
         for some in [found, trees] {
             #expect(zip(some, wanted).allSatisfy { $0.isKnown && $0.hasSums(of: $1) })
             #expect(some.indices.filter { some[$0].cutMs == 77 } == Array(56..<64))
         }
         // A start that goes by an older topology counts anew.
-        let older = TreeLog.begin(records, rings[1], loops: 3, holdsData: true).trees
+        let older = TreeLog.begin(records, rings[1], loops: 3, holdsData: true).trees.whole
         #expect(older.allSatisfy { !$0.isKnown })
     }
 
@@ -182,8 +182,8 @@ import Testing
         for (scaleMax, scale) in [(Int.max, 4), (3, 3), (0, 0)] {
             let (found, _) = TreeLog.begin(
                 [record], partitioning, loops: 1, scaleMax: scaleMax, holdsData: true)
-            #expect(found[7] == trees[2].coarsened(to: scale))
-            #expect(found[7].scale == scale)
+            #expect(found.whole[7] == trees[2].coarsened(to: scale))
+            #expect(found.whole[7].scale == scale)
         }
     }
 
@@ -205,10 +205,10 @@ import Testing
     @Test func `what cannot be read is counted anew, and so is what no tree tells of`() {
         let damaged = Record(key: TreeLog.key(loop: 0, 1), value: [1, 1, 2])
         let (trees, _) = TreeLog.begin([damaged], partitioning, loops: 1, holdsData: true)
-        #expect(trees.allSatisfy { !$0.isKnown })
+        #expect(trees.whole.allSatisfy { !$0.isKnown })
         for holdsData in [false, true] {
             let (trees, _) = TreeLog.begin([], partitioning, loops: 1, holdsData: holdsData)
-            #expect(trees.allSatisfy { $0.isKnown != holdsData })
+            #expect(trees.whole.allSatisfy { $0.isKnown != holdsData })
         }
     }
 }

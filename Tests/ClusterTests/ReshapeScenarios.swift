@@ -52,6 +52,36 @@ extension ClusterScenarios.ReshapeScenarios {
         }
     }
 
+    @Test func `keyspaces get an n of their own, and no request fails`() throws {
+        let cluster = try Cluster(nodes: 4)
+        try cluster.waitForVoters(3)
+        let ballast = try Ballast(bytes: 2 << 20, at: cluster[0])
+        let load = Load(on: cluster.running, Load.Plan(clients: 4, seed: 26, pauseUs: 5_000))
+        for (prefix, n) in [("ballast:", 1), ("register:", 4), ("counter:", 2)] {
+            try cluster[0].order("keyspace", "set", prefix, "n=\(n)")
+            try expectExactScan(of: ballast, at: cluster[1])
+        }
+        try cluster.waitForRest()
+        let shed = try cluster.nodes.map { try $0.metric("martlet_moves_keys_shed_total") }
+        #expect(Int(shed.reduce(0, +)) >= 2 * ballast.keys.count)
+        #expect(try cluster[0].report("status")["cluster"]?["n_max"] == 4)
+
+        // The only replica of some keys goes.
+        try cluster[0].order("keyspace", "set", "register:", "n=DEFAULT")
+        try cluster[0].order("weigh", "2", "10")
+        try expectExactScan(of: ballast, at: cluster[2])
+        try cluster.waitForRest()
+
+        let record = load.stop()
+        #expect(record.troubles.map(\.description) == [])
+        #expect(try cluster.defects(in: record, load.plan, .eventual, after: .hints) == [])
+        #expect(try ballast.missing(at: cluster[3]) == [])
+        let count = Int64(try cluster[3].scan(count: 500).count)
+        try wait(for: "each key to be counted once", within: .seconds(60)) {
+            try cluster[1].call("DBSIZE") == .integer(count)
+        }
+    }
+
     @Test func `partitions double and n goes up and down, and no request fails`() throws {
         let cluster = try Cluster(nodes: 4, Cluster.slowCopying)
         try cluster.waitForVoters(3)

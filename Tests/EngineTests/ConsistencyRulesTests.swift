@@ -36,7 +36,11 @@ import Testing
     @Test func `scans and transactions count among the replicas that there are`() throws {
         let quorum = try wanted("R QUORUM W QUORUM")
         let settled = ConsistencyRules(settings: Self.settings, topology: Self.topology)
-        #expect((1...5).map { settled.replicasOfScan(quorum, among: $0) } == [1, 2, 2, 3, 3])
+        let needed = (1...5).flatMap { count in
+            let row = (1...count).map { NodeNumber(rawValue: UInt16($0)) }
+            return settled.quorumsOfScan(quorum, Holding(row: row[...], nil, Tiers())).map(\.needed)
+        }
+        #expect(needed == [1, 2, 2, 3, 3])
         #expect(settled.strictest(quorum, of: [[]]).w == .number(2))
         let joiner = MemberDescription(
             id: UniqueID(high: 1, low: 3),

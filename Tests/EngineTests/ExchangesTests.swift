@@ -48,6 +48,16 @@ import Testing
         return (id, question)
     }
 
+    /// Answers a question, and returns the one that follows at once, if any.
+    @discardableResult
+    private mutating func answer(
+        _ id: UInt64, differing: [UInt16]
+    ) -> (id: UInt64, question: TreeQuestion)? {
+        scope.effects = []
+        exchanges.noteCompared(id, differing, &objects, &scope)
+        return scope.effects.compactMap(Self.question).first
+    }
+
     private func pair(_ partition: PartitionID) -> RepairPair? {
         exchanges.shown(keeper, objects, scope).first {
             $0.partition == partition && $0.peer == Self.peer
@@ -76,9 +86,9 @@ import Testing
         let startNs = nowNs
         #expect(pair(partition)?.isVerified == false)
         scope.now.monotonicNs += Self.second
-        exchanges.noteCompared(id, [3], &objects, &scope)
+        let branch = try #require(answer(id, differing: [3]))
         #expect(pair(partition)?.isUnderWay == true)
-        exchanges.noteCompared(id, [], &objects, &scope)
+        answer(branch.id, differing: [])
         let found = try #require(pair(partition))
         #expect(found.isVerified)
         #expect(found.equalNs == startNs)
@@ -94,6 +104,15 @@ import Testing
         }
     }
 
+    @Test mutating func `an answer that comes twice is none to the next question`() throws {
+        let (id, partition) = try begin()
+        let branch = try #require(answer(id, differing: [3]))
+        #expect(branch.id != id)
+        answer(id, differing: [])
+        #expect(pair(partition)?.isUnderWay == true)
+        #expect(pair(partition)?.isVerified == false)
+    }
+
     @Test mutating func `an exchange that the other's absence overtakes verifies nothing`() throws {
         let (id, partition) = try begin()
         scope.now.monotonicNs += Self.second
@@ -107,7 +126,7 @@ import Testing
     @Test mutating func `finer leaves are compared before keys are read`() throws {
         let partitioning = scope.routing.partitioning
         let count = Segments.count(of: partitioning, scale: 2)
-        objects.trees.start(
+        objects.trees.whole.start(
             with: partitioning.all.map { _ in
                 var tree = SumTree(isKnown: true, scale: 2)
                 for leaf in 0..<count {
@@ -117,23 +136,23 @@ import Testing
             })
         let (id, partition) = try begin()
         // The fourth branch, its sixth segment, and that once more.
-        exchanges.noteCompared(id, [3], &objects, &scope)
-        exchanges.noteCompared(id, [5], &objects, &scope)
+        let branch = try #require(answer(id, differing: [3]))
+        answer(branch.id, differing: [5])
         let segment = 3 * Segments.perBranch + 5
-        let confirmed = try #require(questions(afterMs: 400).first { $0.id == id }?.question)
-        guard case .sums(_, scale: 0, span: 1, let one) = confirmed else {
+        let confirmed = try #require(
+            questions(afterMs: 400).first {
+                partitioning.partition(of: Position(rawValue: $0.question.position)) == partition
+            })
+        guard case .sums(_, scale: 0, span: 1, let one) = confirmed.question else {
             throw Failure.nothingCompared
         }
         #expect(one.map(\.first) == [UInt16(segment)])
-        scope.effects = []
-        exchanges.noteCompared(id, [0], &objects, &scope)
-        let closer = scope.effects.compactMap(Self.question).first?.question
-        guard case .sums(_, scale: 2, span: 1, let leaves) = closer else {
+        let closer = try #require(answer(confirmed.id, differing: [0]))
+        guard case .sums(_, scale: 2, span: 1, let leaves) = closer.question else {
             throw Failure.nothingCompared
         }
         #expect(leaves.map { Int($0.first) } == (0..<4).map { 4 * segment + $0 })
-        scope.effects = []
-        exchanges.noteCompared(id, [2], &objects, &scope)
+        answer(closer.id, differing: [2])
         guard case .scan(let from, let to, _, _, _) = scope.effects.last else {
             throw Failure.nothingCompared
         }

@@ -22,6 +22,19 @@ import Testing
         #expect(cluster.governance.status(of: 1)?.voters == others)
     }
 
+    /// Found by the simulator: it had asked twice, and the second came when it had left again.
+    @Test func `a late request to join does not let in again who has left`() throws {
+        var options = Cluster.Options()
+        options.nodes = 3
+        let cluster = try Cluster(options)
+        cluster.governance.propose(.leave(cluster[3].description.id), at: 1)
+        cluster.wait(ms: 10_000)
+        try #require(cluster[1].process?.control.topology?.members.count == 2)
+        cluster.governance.propose(.join(cluster[3].description), at: 2)
+        cluster.wait(ms: 10_000)
+        #expect(cluster[1].process?.control.topology?.members.count == 2)
+    }
+
     /// An admin's script may ask all that survive. Each would begin a log of its own.
     @Test func `of two that recover the members at once, one does`() throws {
         var options = Cluster.Options()

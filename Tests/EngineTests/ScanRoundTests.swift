@@ -37,6 +37,10 @@ import Testing
         #expect(merged.next == ScanCursor(before: Position(of: keys[2])))
     }
 
+    private func twoOf(_ some: [NodeNumber]) -> ScanRound {
+        ScanRound(scan, [ScanQuorum(needed: 2, of: nodes)], asking: some, own: nodes[0])
+    }
+
     private func begin(_ round: inout ScanRound) -> [ScanRound.Effect] {
         var effects: [ScanRound.Effect] = []
         round.begin(into: &effects)
@@ -50,30 +54,40 @@ import Testing
     }
 
     @Test func `another helps out for one that cannot read`() {
-        var round = ScanRound(scan, needed: 2, of: nodes, own: nodes[0])
-        #expect(begin(&round) == [.read, .ask(nodes[1], scan.words)])
-        #expect(apply(.told(.unreadable), &round) == [.ask(nodes[2], scan.words)])
-        #expect(apply(.told(.page(page(keys))), &round) == [])
-        #expect(apply(.told(.page(page(keys))), &round) == [.end(.page(page(keys)))])
+        var round = twoOf(nodes)
+        #expect(begin(&round) == [.read, .ask(nodes[1], scan.words(of: nil))])
+        #expect(
+            apply(.told(.unreadable, by: nodes[0]), &round) == [.ask(nodes[2], scan.words(of: nil))]
+        )
+        #expect(apply(.told(.page(page(keys)), by: nodes[1]), &round) == [])
+        #expect(apply(.told(.page(page(keys)), by: nodes[2]), &round) == [.end(.page(page(keys)))])
         // Whoever answers later changes nothing.
-        #expect(apply(.told(.page(page([]))), &round) == [])
+        #expect(apply(.told(.page(page([])), by: nodes[2]), &round) == [])
+    }
+
+    @Test func `keys with fewer replicas are shown by enough of their own`() {
+        let quorums = [ScanQuorum(needed: 1, of: [nodes[2]]), ScanQuorum(needed: 2, of: nodes)]
+        var round = ScanRound(scan, quorums, asking: nodes, own: nodes[0])
+        #expect(begin(&round) == [.ask(nodes[2], scan.words(of: nil)), .read])
+        // Nobody can help out for the only one that has them.
+        #expect(apply(.told(.unreadable, by: nodes[2]), &round) == [.end(.unreadable)])
     }
 
     @Test func `too few that can read are said to be too few`() {
-        var round = ScanRound(scan, needed: 2, of: Array(nodes.prefix(2)), own: nodes[0])
+        var round = twoOf(Array(nodes.prefix(2)))
         _ = begin(&round)
-        #expect(apply(.told(.unreadable), &round) == [.end(.unreadable)])
-        #expect(apply(.told(.page(page(keys))), &round) == [])
-        var hopeless = ScanRound(scan, needed: 2, of: [nodes[0]], own: nodes[0])
+        #expect(apply(.told(.unreadable, by: nodes[0]), &round) == [.end(.unreadable)])
+        #expect(apply(.told(.page(page(keys)), by: nodes[1]), &round) == [])
+        var hopeless = twoOf([nodes[0]])
         let text = "NOQUORUM 1 of 2 replicas of these keys can be reached"
         #expect(begin(&hopeless) == [.end(.failed(.error(text)))])
     }
 
     @Test func `a key that only some show is looked at, and shown if it is there`() {
-        var round = ScanRound(scan, needed: 2, of: nodes, own: nodes[0])
+        var round = twoOf(nodes)
         _ = begin(&round)
-        _ = apply(.told(.page(page(Array(keys[0...1])))), &round)
-        let looks = apply(.told(.page(page(Array(keys[1...2])))), &round)
+        _ = apply(.told(.page(page(Array(keys[0...1]))), by: nodes[0]), &round)
+        let looks = apply(.told(.page(page(Array(keys[1...2]))), by: nodes[1]), &round)
         #expect(looks == [.look(at: keys[2]), .look(at: keys[0])])
         #expect(apply(.looked(at: keys[2], .integer(0)), &round) == [])
         #expect(
@@ -82,10 +96,10 @@ import Testing
     }
 
     @Test func `a page with a key that cannot be looked at fails`() {
-        var round = ScanRound(scan, needed: 2, of: nodes, own: nodes[0])
+        var round = twoOf(nodes)
         _ = begin(&round)
-        _ = apply(.told(.page(page([]))), &round)
-        _ = apply(.told(.page(page(Array(keys[1...2])))), &round)
+        _ = apply(.told(.page(page([])), by: nodes[0]), &round)
+        _ = apply(.told(.page(page(Array(keys[1...2]))), by: nodes[1]), &round)
         let failure = Reply.error("NOQUORUM")
         #expect(apply(.looked(at: keys[2], failure), &round) == [.end(.failed(failure))])
         #expect(apply(.looked(at: keys[1], .integer(1)), &round) == [])

@@ -146,7 +146,7 @@ struct ClusterModel {
         guard let topology = nodes[index]?.machine.topology,
             let number = topology.member(id: description(index).id)?.number
         else { return }
-        let filled = topology.transfers.filter { $0.stage == .filling && $0.verifier == number }
+        let filled = topology.transfers.filter { $0.stage != .announced && $0.verifier == number }
         if !filled.isEmpty, nodes.values.contains(where: \.holdsData) {
             nodes[index]?.holdsData = true
         }

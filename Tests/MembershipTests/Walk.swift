@@ -8,8 +8,7 @@ import Testing
 struct Walk {
     private enum Failure: Error { case neverRests }
 
-    /// A partition takes three steps for each replica that is another one, and a node gets or gives
-    /// up half of all at once.
+    /// A partition takes up to five steps for each replica that is another one.
     private static let stepsMax = 150
 
     private(set) var topology: Topology
@@ -23,7 +22,7 @@ struct Walk {
     }
 
     private static func replicasAsked(by topology: Topology) -> Int {
-        min(topology.n, topology.members.count { $0.isStaying })
+        min(topology.nMax, topology.members.count { $0.isStaying })
     }
 
     /// What comes next where everybody is as far as can be, but for one.
@@ -96,16 +95,13 @@ struct Walk {
     }
 
     private func defect(of partition: PartitionID, in later: Topology) -> String? {
-        let (before, after) = (topology.holders(of: partition), later.holders(of: partition))
-        let read = topology.placement.replicas(of: partition)
-        let readLater = later.placement.replicas(of: partition)
-        // Some members go by this topology while others go by the next one.
-        guard readLater.allSatisfy({ before.contains($0) }) else { return "read, not written to" }
-        guard read.allSatisfy({ after.contains($0) }) else { return "written to no more" }
-        let changes = [
-            read.filter { !readLater.contains($0) }, readLater.filter { !read.contains($0) },
-        ]
-        guard changes.allSatisfy({ $0.count <= 1 }) else { return "two exchanged at once" }
+        for key in [[]] + topology.keyspaces.prefixes + later.keyspaces.prefixes {
+            let (now, then) = (topology.holding(of: partition), later.holding(of: partition))
+            if let defect = Self.defect(from: now.replicas(of: key), to: then.replicas(of: key)) {
+                return "\(defect), for keys that begin with \(key)"
+            }
+        }
+        let after = later.holders(of: partition)
         guard after.count >= replicasMin else { return "\(after.count) of \(replicasMin) replicas" }
         let fence = later.fences[partition.index]
         guard fence == topology.fences[partition.index] || fence <= topology.epoch else {
@@ -116,6 +112,17 @@ struct Walk {
             return "the last copy is dropped"
         }
         return nil
+    }
+
+    /// Some members go by one topology while others go by the next.
+    private static func defect(from now: Holding.Replicas, to then: Holding.Replicas) -> String? {
+        let (read, readLater) = (now.primaries, then.primaries)
+        guard readLater.allSatisfy(now.holders.contains) else { return "read, not written to" }
+        guard read.allSatisfy(then.holders.contains) else { return "written to no more" }
+        let changes = [
+            read.filter { !readLater.contains($0) }, readLater.filter { !read.contains($0) },
+        ]
+        return changes.allSatisfy { $0.count <= 1 } ? nil : "two exchanged at once"
     }
 
     /// Whether somebody has the whole partition who is not lost, as `later` knows. Whoever is still

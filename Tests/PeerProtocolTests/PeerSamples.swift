@@ -46,6 +46,8 @@ enum PeerSamples {
             .keys(position: 6, from: [1], to: [2, 3], .insisting, scale: 2, digests: [4])),
         .treeTold(id: 23, .differing([1, 258])),
         .treeTold(id: 24, .wanted([3], until: [9])),
+        .tree(id: 25, .records(position: 7, from: [1, 2])),
+        .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
         .epochTold(id: 20, epoch: 300),
         .hintsKept(id: 18, hints: [KeptHint(target: NodeNumber(rawValue: 2), record: [9])]),

@@ -37,6 +37,29 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
+    func `what is ingested replaces what was there, and gives way to what comes later`(
+        _ engine: Engine
+    ) throws {
+        let subject = try Subject(engine)
+        defer { subject.close() }
+        let storage = subject.storage
+        for key in ["a", "b"] { try storage.put(key, "before") }
+        let chunks = [["b", "c"], [], ["d"]].map { keys in
+            var chunk = PackedRecords()
+            let value = Array("ingested".utf8)
+            for key in keys.map({ Array($0.utf8) }) {
+                chunk.append(key: key.span, value: value.span)
+            }
+            return chunk
+        }
+        try storage.ingest(chunks, into: .objects)
+        try storage.ingest([], into: .objects)
+        try storage.put("d", "after")
+        let values = try storage.keys().map { try storage.get($0) }
+        #expect(values == ["before", "ingested", "ingested", "after"])
+    }
+
+    @Test(arguments: Engine.allCases)
     func `changes of a batch apply in their order`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }

@@ -50,10 +50,11 @@ DOWN_SECONDS = 3
 BYSTANDER = 2
 # Keys whose contexts tell how large all are.
 SIZE_SAMPLE = 500
-# What is sent of a key besides its value and its context as `DGET` has it: position (8), name (16),
-# the record's head and checksum (7), the value's dot, stamp, kind and size (19), less the context's
-# own head (5). See `HandoffEntry` and Object+Coding.swift.
-KEY_OVERHEAD = 45
+# What is sent of a key besides its value and its context as `DGET` has it: the record's key (26),
+# its head and checksum (7), the value's dot, stamp, kind and size (19), less the context's own head
+# (5). See RecordKey.swift and Object+Coding.swift.
+KEY_OVERHEAD = 47
+BYTES_STREAMED = "martlet_moves_bytes_streamed_total"
 # More than the cache of a disk holds, unless it has to be quick.
 SEQUENTIAL_SIZE, SEQUENTIAL_SIZE_QUICK = 1 << 30, 64 << 20
 
@@ -354,7 +355,7 @@ class Watch:
         self.killed = None
         self.under_way_since = self.left_at_kill = None
         # By process. Who leaves still sends, and who joins or starts again has sent nothing yet.
-        self.sent = {each: metric(each.admin, BYTES_SENT) for each in martlet.processes}
+        self.sent = {each: bytes_sent_by(each) for each in martlet.processes}
         self.sent_before = dict(self.sent)
 
     @property
@@ -401,19 +402,19 @@ class Watch:
         for process in processes:
             if process.poll() is None:
                 with contextlib.suppress(OSError):
-                    self.sent[process] = metric(process.admin, BYTES_SENT)
+                    self.sent[process] = bytes_sent_by(process)
 
     def is_time_to_kill(self, transfers):
         if not self.victim or self.killed or self.moved < KILL_PART * (self.moved + self.left):
             return False
         side = "from" if self.victim == SENDER else "to"
-        if not any(each[side] == self.bystander and each["stage"] == "filling"
+        if not any(each[side] == self.bystander and each["stage"] == "seeding"
                    for each in transfers["under_way"]):
             return False
         # Any replica may be the one that sends: this one is to have done so.
         process = self.martlet.processes[BYSTANDER]
         return self.victim == RECEIVER or (
-            metric(process.admin, BYTES_SENT) > self.sent_before[process])
+            bytes_sent_by(process) > self.sent_before[process])
 
     def interrupt(self):
         say(f"the {self.victim} is killed")
@@ -432,6 +433,11 @@ class Watch:
         process.kill()
         process.wait()
         self.killed = (sent, time.monotonic())
+
+
+def bytes_sent_by(process):
+    """In bulk, and key by key."""
+    return metric(process.admin, BYTES_STREAMED) + metric(process.admin, BYTES_SENT)
 
 
 def bytes_of_a_key(address, keys):

@@ -1,8 +1,6 @@
 public import Essentials
 public import Membership
 package import Objects
-internal import PeerProtocol
-package import Placement
 public import Records
 
 /// What the server asks of a data plane between events, and admins to see of it.
@@ -72,26 +70,15 @@ extension DataPlane {
     /// Whether clients' writes wait for a decision about the members.
     public var areWritesHeld: Bool { intake.areWritesHeld }
 
-    /// What is kept for whom: for admins.
-    public var hintFigures: [HintFigures] {
-        keeper.accounts.targets.map { keeper.figures(of: $0, deliverer.delivery(to: $0)) }
-    }
-
     /// How far replicas are known to be the same. Copies much: not for every pass.
     public var healing: HealingStatus {
-        HealingStatus(healer: healer, keeper: keeper, coordinator: intake.coordinator, scope: scope)
+        HealingStatus(
+            healer: healer, keeper: keeper, deliverer: deliverer, mover: mover,
+            coordinator: intake.coordinator, scope: scope)
     }
 
     /// Partitions of which this node has lost something, and not got it back yet: see `Gaps`.
     public var gapCount: Int { scope.routing.gaps.count }
-
-    /// What this shard tells whoever leads the members of partitions on their way.
-    public var moveProgress: MoveProgress {
-        var progress = healer.exchanges.progress(intake.coordinator, keeper, scope)
-        let verified = mover.verified(intake.coordinator.objects, scope)
-        progress.join(MoveProgress(settledEpoch: .max, verified: verified))
-        return progress
-    }
 
     /// Whether stores wait for `closeBatch`.
     public var hasOpenBatch: Bool { scope.batches.hasStores }
@@ -111,22 +98,8 @@ extension DataPlane {
     /// When `ticked` may take long, since commands on large values wait for it; .max for never.
     public mutating func readHeavyWorkNs() -> UInt64 { intake.heavy.wakeNs }
 
-    // MARK: What only the simulator asks
-
-    /// The object of a key if it is in memory; nil if storage has the newest. Counts as a use.
+    /// For the simulator: the object of a key if it is in memory. Counts as a use.
     package mutating func cached(_ key: ObjectKey) -> Object? {
         intake.coordinator.objects.look(for: key).map { intake.coordinator.objects.copy(slot: $0) }
     }
-
-    /// The partitions of the requests under way, each with the epoch of its replica set.
-    package var flights: [(partition: PartitionID, epoch: UInt64)] {
-        intake.coordinator.replicaSets.flatMap { replicas in
-            scope.routing.partitioning.partitions(of: replicas.positions).map {
-                ($0, replicas.view.epoch)
-            }
-        }
-    }
-
-    /// Whether a write with this number repairs a replica that a read has found behind.
-    package static func isRepair(_ id: UInt64) -> Bool { FlightKind(of: id) == .read }
 }

@@ -94,7 +94,8 @@ extension DataPlane {
         case .request(var request):
             request.consistency.timeoutMs = scope.patienceMs(until: waiter.deadlineNs)
             intake.begin(request, hasWaited: true, &keeper, &scope)
-        case .check, .write, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past, .cover:
+        case .check, .write, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone,
+            .past, .cover:
             serve(waiter.event, slot: slot)
         }
     }

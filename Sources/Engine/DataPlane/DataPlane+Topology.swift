@@ -80,7 +80,8 @@ extension DataPlane {
             case .request(let request): return [Arrival(request: request, atNs: waiter.sinceNs)]
             case .cover(let covering):
                 return intake.coordinator.writes.undo(covering.flight, isDropped: isFlush, &scope)
-            case .write, .check, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone, .past:
+            case .write, .check, .describe, .expiry, .shedding, .restoration, .handoff, .tombstone,
+                .past:
                 turnAway(waiter.event, ClientError.abandoned, .epoch)
                 return []
             }

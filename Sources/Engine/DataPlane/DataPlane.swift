@@ -162,7 +162,9 @@ public struct DataPlane: Sendable {
     /// - Parameter add: gets what the batch has beside the `write`s of this pass.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         let isLate = scope.bug == .treesComeLate && scope.batches.open % 2 == 0
-        if scope.batches.hasStores, !isLate { intake.coordinator.objects.trees.each { $0.close(into: add) } }
+        if scope.batches.hasStores, !isLate {
+            intake.coordinator.objects.trees.each { $0.close(into: add) }
+        }
         return scope.batches.close()
     }
 

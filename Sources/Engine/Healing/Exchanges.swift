@@ -28,7 +28,8 @@ struct Exchanges: Sendable {
 
     /// An exchange that is under way.
     private struct Flight: Sendable {
-        let id: UInt64
+        /// Of its latest question: an answer that comes twice must not pass for that to the next.
+        var id: UInt64
         var pair: Int
         var replicas: ReplicaSet
         let startNs: UInt64
@@ -126,7 +127,8 @@ struct Exchanges: Sendable {
         for index in rounds.flatMap(\.pairs) { pairs[index].isUnderWay = false }
         rounds = []
         wanted = []
-        next = 0
+        // Not from the first again: while partitions move, the last would never have their turn.
+        quietLooks = 0
         let known = pairs
         pairs = []
         var places: [Int?] = Array(repeating: nil, count: known.count)
@@ -145,7 +147,8 @@ struct Exchanges: Sendable {
                     continue
                 }
                 let nowNs = scope.now.monotonicNs
-                pairs.append(ReplicaPair(partition: partition, peer: peer, share: share, sinceNs: nowNs))
+                pairs.append(
+                    ReplicaPair(partition: partition, peer: peer, share: share, sinceNs: nowNs))
                 hurry(pairs.count - 1, nowNs)
                 let isFilled = scope.routing.transfer(of: partition) != nil
                 if isFilled || scope.routing.gaps.contains(partition) {
@@ -222,14 +225,13 @@ struct Exchanges: Sendable {
             return
         }
         guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
-        let id = newID()
         let exchange = Exchange(
             segmentCount: Segments.count(of: scope.routing.partitioning),
             isRootUnequal: pair.isRootUnequal, isBehind: lead != nil)
         pairs[index].begin()
         flights.append(
             Flight(
-                id: id, pair: index, replicas: scope.routing.replicas(of: pair.partition),
+                id: newID(), pair: index, replicas: scope.routing.replicas(of: pair.partition),
                 startNs: nowNs, stage: .comparing, deadlineNs: 0, exchange: exchange, lead: lead))
         scope.counters.exchanges += 1
         carryOutStep(flights.count - 1, &objects, &scope)
@@ -269,7 +271,9 @@ struct Exchanges: Sendable {
         case .repaired:
             let partition = flight.replicas.partition
             pairs[flight.pair].noteTry()
-            if pairs[flight.pair].suspectsTree { scope.errands.append(.healing(.suspectTree(partition))) }
+            if pairs[flight.pair].suspectsTree {
+                scope.errands.append(.healing(.suspectTree(partition)))
+            }
             let pauseNs = pairs[flight.pair].pauseNs(
                 from: Self.restNs,
                 to: isAwaited(flight.pair, scope)
@@ -281,6 +285,7 @@ struct Exchanges: Sendable {
     private mutating func compare(
         _ index: Int, _ runs: [Range<Int>], _ trees: Forest, _ scope: inout Scope
     ) {
+        flights[index].id = newID()
         let (flight, scale) = (flights[index], flights[index].exchange.scale)
         guard let tree = trees[pairs[flight.pair]] else {
             return end(flight.id, inNs: Self.againNs, &scope)
@@ -421,7 +426,8 @@ struct Exchanges: Sendable {
         guard let index, case .reading(let from, let to, _) = flights[index].stage else {
             return false
         }
-        let id = flights[index].id
+        let id = newID()
+        flights[index].id = id
         guard case .chunk(let records, let next) = outcome,
             case .compareKeys(let run) = flights[index].exchange.step
         else {
@@ -432,7 +438,8 @@ struct Exchanges: Sendable {
         let (flight, end) = (flights[index], next ?? to)
         let segments = segments(of: run, from: from, to: end, flight, scope)
         let (digests, offered) = scope.digest(
-            records.filter(by: pairs[flight.pair].share), in: segments, scale: flight.exchange.scale, salt: id)
+            records.filter(by: pairs[flight.pair].share), in: segments,
+            scale: flight.exchange.scale, salt: id)
         flights[index].stage = .offering(offered, next: end, to: to)
         let comparison: KeyComparison =
             flight.lead != nil ? .behind : insists(flight, scope) ? .insisting : .usual

@@ -242,7 +242,8 @@ struct Healer: Sendable {
         case (.offer, .handedOver): offers.noteHandedOver(id, isTaken: true, &scope)
         case (.offer, .refused): offers.noteHandedOver(id, isTaken: false, &scope)
         case (.past, _): pastKeys.note(id, answer, &objects, &scope)
-        case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _), (.seed, _): break
+        case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _), (.seed, _):
+            break
         }
     }
 

@@ -1,5 +1,7 @@
 package import AntiEntropy
 public import Essentials
+public import Membership
+internal import PeerProtocol
 public import Placement
 
 /// How far a shard's partitions are known to be what the other replicas hold, at one moment: for
@@ -8,8 +10,23 @@ public import Placement
 public struct HealingStatus {
     let healer: Healer
     let keeper: HintKeeper
+    let deliverer: HintDeliverer
+    let mover: Mover
     let coordinator: Coordinator
     let scope: Scope
+
+    /// What is kept for whom.
+    public var hintFigures: [HintFigures] {
+        keeper.accounts.targets.map { keeper.figures(of: $0, deliverer.delivery(to: $0)) }
+    }
+
+    /// What this shard tells whoever leads the members of partitions on their way.
+    public var moveProgress: MoveProgress {
+        var progress = healer.exchanges.progress(coordinator, keeper, scope)
+        let verified = mover.verified(coordinator.objects, scope)
+        progress.join(MoveProgress(settledEpoch: .max, verified: verified))
+        return progress
+    }
 
     /// Each partition with each of its other replicas.
     public var repairPairs: [RepairPair] {
@@ -66,6 +83,18 @@ public struct HealingStatus {
             "partition \($0.partition): node \($0.by.node) \($0.by.reason)"
         }
     }
+
+    /// The partitions of the requests under way, each with the epoch of its replica set.
+    package var flights: [(partition: PartitionID, epoch: UInt64)] {
+        coordinator.replicaSets.flatMap { replicas in
+            scope.routing.partitioning.partitions(of: replicas.positions).map {
+                ($0, replicas.view.epoch)
+            }
+        }
+    }
+
+    /// Whether a write with this number repairs a replica that a read has found behind.
+    package static func isRepair(write id: UInt64) -> Bool { FlightKind(of: id) == .read }
 
     /// Whether a chunk with this number is what a comparison has found, and no hints.
     package static func isRepair(handoff id: UInt64) -> Bool { QuestionKind(of: id) != nil }

@@ -115,7 +115,8 @@ struct Offers: Sendable {
         offers.append(
             Offer(
                 id: id, node: node, link: link, replicas: replicas,
-                share: scope.routing.share(of: replicas.partition, with: node), comparison: comparison,
+                share: scope.routing.share(of: replicas.partition, with: node),
+                comparison: comparison,
                 scale: scale, digests: digests,
                 deadlineNs: scope.now.monotonicNs + Exchanges.timeoutNs,
                 stage: .waiting(from: from, to: to)))
@@ -164,7 +165,8 @@ struct Offers: Sendable {
         }
         scope.pay(for: records)
         let (own, held) = scope.digest(
-            records.filter(by: offer.share), in: offer.digests.indices, scale: offer.scale, salt: offer.id)
+            records.filter(by: offer.share), in: offer.digests.indices, scale: offer.scale,
+            salt: offer.id)
         let difference = offer.digests.compare(with: own, insists: offer.comparison != .usual)
         scope.pacer.noteCompared(keys: held.count - difference.missed.count)
         var wanted = difference.wanted

@@ -179,8 +179,8 @@ struct HintDeliverer: Sendable {
         readNext(index, &keeper, &scope)
     }
 
-    /// The records of a chunk by whom they go to: keys with another n have other replicas. Those for
-    /// which nobody can be reached are left out.
+    /// The records of a chunk by whom they go to: keys with another n have other replicas. Those
+    /// for which nobody can be reached are left out.
     private func lots(
         of records: [Record], for target: NodeNumber, _ partition: PartitionID, _ scope: inout Scope
     ) -> [(destination: NodeNumber, records: [Record])] {

@@ -14,6 +14,7 @@ public enum BulkWork: Sendable {
     case load(Loading)
 }
 
+/// What has come of a `BulkWork`.
 public enum BulkResult: Sendable {
     /// - Parameters:
     ///   - records: nil where they cannot be read.
@@ -33,8 +34,8 @@ extension BulkWork {
     }
 }
 
-/// Reading objects for a newcomer: each record from `start` up to `end`, as far as the limits go, is
-/// to be handed to `add`.
+/// Reading objects for a newcomer: each record from `start` up to `end`, as far as the limits go,
+/// is to be handed to `add`.
 public struct Packing: Sendable {
     let token: UInt64
     public let start: [UInt8]
@@ -55,7 +56,9 @@ public struct Packing: Sendable {
         if let share {
             var name: [UInt8] = []
             name.append(copying: key)
-            guard let key = try? RecordKey.parseHead(name), share.contains(key.bytes) else { return }
+            guard let key = try? RecordKey.parseHead(name), share.contains(key.bytes) else {
+                return
+            }
         }
         if records.count == 0 { records = PackedRecords(capacity: limits.bytesMax * 9 / 8) }
         records.append(key: key, value: value)

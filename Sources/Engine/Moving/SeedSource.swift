@@ -95,7 +95,8 @@ struct SeedSource: Sendable {
         scope.pacer.noteStreamed(bytes: records.bytes.count, records: records.count)
         scope.counters.keysStreamed += UInt64(records.count)
         scope.counters.bytesStreamed += UInt64(records.payloadSize)
-        let answer = TreeAnswer.records(records.bytes, next: next ?? [], scale: UInt8(question.scale))
+        let answer = TreeAnswer.records(
+            records.bytes, next: next ?? [], scale: UInt8(question.scale))
         scope.effects.append(.answer(link, .treeTold(id: id, answer), after: .none))
     }
 }

@@ -7,10 +7,10 @@ internal import Records
 
 /// Getting the bulk of the partitions that are on their way to this node: `Transfer.Stage.seeding`.
 ///
-/// Nobody writes to them yet, so their records need not be merged with anything: they are fetched in
-/// chunks, and a worker makes table files of them, and their tree. What was written meanwhile, what
-/// the sender had missed and what could not be taken is found when replicas are compared, as it is
-/// after any absence. So this may stop anywhere, and nothing is lost but time.
+/// Nobody writes to them yet, so their records need not be merged with anything: they are fetched
+/// in chunks, and a worker makes table files of them, and their tree. What was written meanwhile,
+/// what the sender had missed and what could not be taken is found when replicas are compared, as
+/// it is after any absence. So this may stop anywhere, and nothing is lost but time.
 ///
 /// Invariant: while a worker may put records into a partition, the disk says that its tree is not
 /// known.
@@ -39,8 +39,8 @@ struct Seeds: Sendable {
         var bytes: Int { chunks.reduce(0) { $0 + $1.bytes.count } }
     }
 
-    /// At once: while one waits for the network, others are stored. Each holds two tables' records in
-    /// memory at most.
+    /// At once: while one waits for the network, others are stored. Each holds two tables' records
+    /// in memory at most.
     private static let countMax = 4
     /// After a refusal.
     private static let pauseNs: UInt64 = 20_000_000

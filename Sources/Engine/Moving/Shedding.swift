@@ -8,16 +8,30 @@ internal import Records
 /// Deleting keys that are only others' by now, of partitions of which this node still keeps some:
 /// `Transfer.Stage.dropping`.
 ///
-/// They lie between the keys that stay, so they go one by one. Nothing is stored about it: there are
-/// such keys as long as a partition's tree has more than that of this node's share.
+/// They lie between the keys that stay, so they go one by one. Nothing is stored about it: there
+/// are such keys as long as a partition's tree has more than that of this node's share.
 ///
 /// Confined to its shard.
 struct Shedding: Sendable {
     private struct Walk: Sendable {
         let partition: PartitionID
         var from: [UInt8]
+        /// How many records had been healed when it began.
+        let healed: UInt64
         var token: UInt64?
         var hasFound = false
+    }
+
+    private struct Rest: Sendable {
+        let untilNs: UInt64
+        /// Where a walk has found nothing but damage: its `healed`. What is given back after that
+        /// can be read, and may have to go.
+        var fruitlessAt: UInt64?
+
+        func lasts(_ scope: Scope) -> Bool {
+            untilNs > scope.now.monotonicNs
+                && fruitlessAt ?? scope.counters.recordsHealed == scope.counters.recordsHealed
+        }
     }
 
     private static let chunkMax = ScanLimits(entriesMax: 256, bytesMax: 256 << 10)
@@ -25,14 +39,15 @@ struct Shedding: Sendable {
     private static let partitionsPerTick = 64
     /// Each key is read before it goes: not while so much waits for the disk.
     private static let parkedMax = 512
-    /// Until a partition is looked at again: what was found has gone by then; and where nothing was.
+    /// Until a partition is looked at again: what was found has gone by then; and where nothing
+    /// was.
     private static let restNs: UInt64 = 100_000_000
     private static let fruitlessNs: UInt64 = 60_000_000_000
 
     private var walk: Walk?
     private var next = 0
     /// By partition. Looked up and never iterated.
-    private var rests: [PartitionID: (untilNs: UInt64, isFruitless: Bool)] = [:]
+    private var rests: [PartitionID: Rest] = [:]
     /// How many keys had gone when an fsync was asked for last, and in which batch.
     private var synced: (keys: UInt64, batch: UInt64)?
     private(set) var wakeNs = UInt64.max
@@ -42,7 +57,8 @@ struct Shedding: Sendable {
         guard let synced, synced.keys == scope.counters.keysShed,
             scope.batches.isReached(Hold(batch: synced.batch, isDurable: true))
         else { return false }
-        return hasOthers(partition, trees, scope) == false || rests[partition]?.isFruitless ?? false
+        return hasOthers(partition, trees, scope) == false
+            || rests[partition].map { $0.fruitlessAt != nil && $0.lasts(scope) } ?? false
             || scope.bug == .shedsNothing
     }
 
@@ -72,11 +88,11 @@ struct Shedding: Sendable {
             next = (next + 1) % partitioning.count
             let partition = PartitionID(rawValue: UInt16(next))
             guard scope.isOfThisShard(partition), scope.routing.holds(partition),
-                rests[partition]?.untilNs ?? 0 <= scope.now.monotonicNs,
+                rests[partition]?.lasts(scope) != true,
                 hasOthers(partition, objects.trees, scope) ?? false
             else { continue }
             let start = RecordKey.first(at: partitioning.positions(of: partition).lowerBound)
-            walk = Walk(partition: partition, from: start)
+            walk = Walk(partition: partition, from: start, healed: scope.counters.recordsHealed)
         }
         guard let walk, walk.token == nil, objects.parkedCount < Self.parkedMax,
             scope.mayWorkInBackground(orWakeAt: &wakeNs)
@@ -93,7 +109,7 @@ struct Shedding: Sendable {
         self.walk = nil
         let nowNs = scope.now.monotonicNs
         guard case .chunk(let records, let next) = outcome else {
-            rests[walk.partition] = (nowNs + Exchanges.againNs, false)
+            rests[walk.partition] = Rest(untilNs: nowNs + Exchanges.againNs)
             return true
         }
         scope.pay(for: records)
@@ -111,10 +127,11 @@ struct Shedding: Sendable {
             (walk.from, walk.token) = (next, nil)
             self.walk = walk
         } else if walk.hasFound {
-            rests[walk.partition] = (nowNs + Self.restNs, false)
+            rests[walk.partition] = Rest(untilNs: nowNs + Self.restNs)
         } else if hasOthers(walk.partition, objects.trees, scope) ?? false {
             // A tree speaks of what the disk has lost.
-            rests[walk.partition] = (nowNs + Self.fruitlessNs, true)
+            rests[walk.partition] = Rest(
+                untilNs: nowNs + Self.fruitlessNs, fruitlessAt: walk.healed)
             scope.errands.append(.healing(.suspectTree(walk.partition)))
         }
         goOn(&objects, &scope)

@@ -40,8 +40,8 @@ struct Forest: Sendable {
         follow(&scope)
     }
 
-    /// Other keys may be kept by other replicas from now on. A log that is not kept up goes with the
-    /// first store that it would miss.
+    /// Other keys may be kept by other replicas from now on. A log that is not kept up goes with
+    /// the first store that it would miss.
     mutating func follow(_ scope: inout Scope) {
         let shares = scope.routing.shares
         for trees in shared where !shares.contains(where: { $0 == trees.share }) {

@@ -46,7 +46,8 @@ final class ReplicaSet: Sendable {
     ///   first fallbacks.
     init(
         of partition: PartitionID, in table: PlacementTable, _ transfer: Transfer? = nil,
-        primaries count: Int = .max, by view: PlacementView, for node: NodeNumber, hasGap: Bool = false
+        primaries count: Int = .max, by view: PlacementView, for node: NodeNumber,
+        hasGap: Bool = false
     ) {
         self.partition = partition
         positions = table.partitioning.positions(of: partition)

@@ -81,7 +81,7 @@ struct Trees: Sendable {
         uncounted = own.filter { !trees[$0.index].isKnown }
     }
 
-    /// These are new, and there is no log of them: all is counted, but for what is known to be empty.
+    /// These are new, and there is no log of them: all is counted, unless it is known to be empty.
     mutating func start(beside all: Trees) {
         start(with: all.trees.map { SumTree(isKnown: $0.isKnown && $0.total.count == 0) })
         sealed = all.sealed

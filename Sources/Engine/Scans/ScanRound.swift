@@ -20,8 +20,8 @@ public struct ScanQuorum: Sendable, Equatable {
 /// One page of a scan, as a quorum of replicas holds it.
 ///
 /// As many replicas are asked for it as a read of one key asks, so each key whose write was
-/// acknowledged is shown by one of them at least. What all show who keep it is there; what only some
-/// show is read as any key is, which also brings it to those that were behind.
+/// acknowledged is shown by one of them at least. What all show who keep it is there; what only
+/// some show is read as any key is, which also brings it to those that were behind.
 ///
 /// Whoever drives it carries out its effects and tells it what comes of them.
 public struct ScanRound: Sendable {
@@ -69,7 +69,8 @@ public struct ScanRound: Sendable {
     ) {
         let holding = topology.holding(
             of: topology.partitioning.partition(of: scan.positions.lowerBound))
-        let nodes = holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
+        let nodes =
+            holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
         self.init(scan, rules.quorumsOfScan(wanted, holding), asking: nodes, own: own)
         for node in nodes { shares[node] = holding.share(readAt: node) }
     }

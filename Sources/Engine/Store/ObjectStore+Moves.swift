@@ -15,8 +15,8 @@ extension ObjectStore {
     ) {
         let partitions = change.taken.filter(scope.isOfThisShard)
         clear(partitions.filter { !isSeeded($0) }, &scope)
-        // What it has written there in want of a primary may lie elsewhere only; and it may stand in
-        // for what it was a primary of.
+        // What it has written there in want of a primary may lie elsewhere only; and it may stand
+        // in for what it was a primary of.
         if change.widens || change.narrows || !partitions.isEmpty { scope.dots.endStandIns() }
         guard change.widens || !partitions.isEmpty else { return }
         scope.dots.beginAgain(scope.now, into: &scope.effects)

@@ -198,7 +198,8 @@ extension ParkedEvents.Event {
     var isHealing: Bool {
         switch self {
         case .restoration, .handoff: true
-        case .request, .write, .cover, .check, .describe, .expiry, .shedding, .tombstone, .past: false
+        case .request, .write, .cover, .check, .describe, .expiry, .shedding, .tombstone, .past:
+            false
         }
     }
 

@@ -10,7 +10,9 @@ extension BulkWork {
             switch self {
             case .pack(var packing):
                 let (start, end, limits) = (packing.start, packing.end, packing.limits)
-                let ending = try services.storage.scan(.objects, from: start, to: end, limits: limits) {
+                let ending = try services.storage.scan(
+                    .objects, from: start, to: end, limits: limits
+                ) {
                     packing.add(key: $0, value: $1)
                     return true
                 }

@@ -179,7 +179,7 @@ final class Shard {
         return dataPlane.isSettledReplica(of: key)
     }
 
-    var moveProgress: MoveProgress { dataPlane.moveProgress }
+    var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
 
     /// Writes that clients have begun here and that are not stored yet.
     var unstoredWrites: Int {

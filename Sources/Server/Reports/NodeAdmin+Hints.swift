@@ -9,7 +9,7 @@ internal import Settings
 extension NodeAdmin {
     func hints() throws(AdminError) -> HintReport {
         let parts = try services.collect(timeoutMs: Self.loopTimeoutMs) {
-            $0.dataPlane.hintFigures
+            $0.dataPlane.healing.hintFigures
         }
         let state = services.currentState
         let reachable = state.reachable

@@ -142,6 +142,15 @@ extension NodeAdmin {
             "What \(it) alone \(isOne ? "has" : "have") acknowledged is lost: writes at w = 1, and "
                 + "writes whose other replicas are lost, too.",
         ]
+        let bare = topology.partitioning.all.count { partition in
+            topology.placement.replicas(of: partition).prefix(topology.tiers.counts.least)
+                .allSatisfy { replica in members.contains { $0.number == replica } }
+        }
+        if bare > 0 {
+            texts.append(
+                "In \(bare) of \(topology.partitioning.count) partitions there are keys that have no "
+                    + "other replica, by their n: those are lost altogether.")
+        }
         let placed = vnodes(of: members, topology)
         let places = topology.partitioning.count * topology.placement.replicaCount
         switch removal {

@@ -43,7 +43,7 @@ final class NodeAdmin: AdminBackend {
         let total = ShardFigures.sum(readings.map(\.figures))
         let partitions = topology.partitioning.count
         let quorums = configuration.consistency(n: topology.n)
-        return StatusReport(
+        var report = StatusReport(
             clusterID: topology.clusterID.description, number: Int(number.rawValue),
             id: services.nodeID.description,
             uptimeSeconds: Int((nowNs - services.startedAt.monotonicNs) / 1_000_000_000),
@@ -60,6 +60,8 @@ final class NodeAdmin: AdminBackend {
             diskState: services.storage.spaceState.name,
             uncleanStarts: Int(clamping: services.uncleanStarts),
             members: members(state), views: views(topology), load: LoadReport(readings, services))
+        report.nMax = topology.nMax
+        return report
     }
 
     /// Asks all members, which takes a round trip when all are well.

@@ -120,7 +120,7 @@ extension ShardCounters {
             \.hintRangesDropped, \.treeQuestions, \.exchanges, \.exchangesEqual,
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
             \.segmentsCorrected, \.tombstonesPurged, \.standIns, \.standInWrites,
-            \.postponements, \.actorsRetired,
+            \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysShed,
         ]
     }
 }

@@ -30,7 +30,7 @@ struct ShardReading: Sendable {
         isLoopBehind = shard.dataPlane.admission.isLoopBehind
         isDiskBehind = shard.dataPlane.admission.isDiskBehind
         acceptedPeers = shard.peers.acceptedCount
-        hints = shard.dataPlane.hintFigures
+        hints = shard.dataPlane.healing.hintFigures
         repair = shard.dataPlane.healing.repairFigures
         purge = shard.dataPlane.healing.purgeFigures
         detector = shard.control?.detector.report

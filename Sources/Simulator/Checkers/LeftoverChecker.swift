@@ -17,8 +17,9 @@ final class LeftoverChecker: Checker {
                 guard !cluster.replicas(of: key).contains(node.index) else { continue }
                 // Single keys go as they are read.
                 let partition = cluster.partitioning.partition(of: key.position)
-                guard Disk.isReadable(node.disk.records[key] ?? [])
-                    || !cluster.replicas(of: partition).contains(node.index)
+                guard
+                    Disk.isReadable(node.disk.records[key] ?? [])
+                        || !cluster.replicas(of: partition).contains(node.index)
                 else { continue }
                 scene.fail(self, "\(node.name) has \(Text.show(key.bytes)), which is others'")
             }

@@ -45,11 +45,16 @@ final class RootChecker: Checker {
         let root: UInt64
 
         /// Nil while the node counts what it holds, or has stores on their way to the disk.
-        init?(of partition: PartitionID, _ keys: [ObjectKey], at node: Int, for peer: Int, _ cluster: Cluster) {
+        init?(
+            of partition: PartitionID, _ keys: [ObjectKey], at node: Int, for peer: Int,
+            _ cluster: Cluster
+        ) {
             guard let process = cluster[node].process, process.unwritten.isEmpty else { return nil }
             let shard = cluster.partitioning.shard(of: partition, among: process.shards.count)
             let plane = process.shards[shard].plane
-            guard !plane.hasOpenBatch, let sum = plane.healing.root(of: partition, with: cluster[peer].number) else {
+            guard !plane.hasOpenBatch,
+                let sum = plane.healing.root(of: partition, with: cluster[peer].number)
+            else {
                 return nil
             }
             name = cluster[node].name

@@ -39,7 +39,8 @@ final class TreeChecker: Checker {
 
     private func check(_ index: Int, _ share: KeyShare?, _ scene: Scene) {
         let cluster = scene.cluster
-        guard let found = cluster[index].disk.trees(cluster.sharding(of: index), share: share?.id) else {
+        guard let found = cluster[index].disk.trees(cluster.sharding(of: index), share: share?.id)
+        else {
             return scene.fail(self, "\(cluster[index].name) cannot read its trees")
         }
         let partitioning = cluster.sharding(of: index).partitioning

@@ -64,12 +64,11 @@ struct Plan {
         if random.oneIn(8) { options.inFlightMax = draw([Self.boundTight, 2], &random) }
         if random.oneIn(8) { options.parkedMax = draw([Self.boundTight, 2], &random) }
         options.waitMsMax = draw([0, 10, 20, 50], &random)
-        var weather = Weather()
-        weather.messageMs = draw([0, 2, 10, 30], &random)
-        weather.passMs = draw([0, 1, 5], &random)
-        weather.loadMs = draw([0, 0, 5], &random)
-        weather.syncMs = draw([0, 3, 30], &random)
-        options.weather = weather
+        options.weather = Weather()
+        options.weather.messageMs = draw([0, 2, 10, 30], &random)
+        options.weather.passMs = draw([0, 1, 5], &random)
+        options.weather.loadMs = draw([0, 0, 5], &random)
+        options.weather.syncMs = draw([0, 3, 30], &random)
         let replicas = min(options.n, options.nodes)
         let majority = replicas / 2 + 1
         let timeoutMs = draw([60, 100, 300], &random) as UInt32

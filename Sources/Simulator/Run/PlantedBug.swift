@@ -80,7 +80,8 @@ public struct PlantedBug: Sendable {
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
-            .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing, .sharesMissStores:
+            .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing,
+            .sharesMissStores:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }

@@ -149,7 +149,8 @@ final class Reshaping {
     /// Whether no write is acknowledged that only one member has.
     private var mayLose: Bool {
         let options = cluster.options
-        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN && !hasSingleCopies
+        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN
+            && !hasSingleCopies
             && !losesDisks && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
             && cluster.members.count > 3
     }

@@ -94,7 +94,8 @@ private enum KeyspaceText {
             }
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all" : set.joined(separator: ", ") + "; the rest")
-                + " as each node is set\n" + (members.contains { $0.name == "n" } ? plan(report) : "")
+                + " as each node is set\n"
+                + plan(report)
         }
     }
 

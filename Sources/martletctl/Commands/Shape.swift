@@ -15,9 +15,10 @@ extension Command {
         """)
 
     static let replicas = shape(
-        "replicas", "N", field: "n", "Give all keys more or fewer replicas.",
+        "replicas", "N", field: "n", "Give keys more or fewer replicas.",
         """
-        Plans that every partition is held by N members, 1 to 9. Clients go on reading and writing.
+        Plans that each key is held by N members, 1 to 9, unless its keyspace has an n of its own
+        ('martletctl help keyspace'). Clients go on reading and writing.
         It returns once that is planned: 'martletctl transfers --watch' shows how far it is, and
         'martletctl abort' takes it back.
 

@@ -11,10 +11,12 @@ extension Command {
             that are on their way at this moment, and what holds them back; the others wait for
             their turn. A partition is first
 
+              copied        the new one gets what a replica has, in bulk
               announced     all members learn of it; writes go to both nodes from then on
-              filled        the new one gets what the other replicas have
+              filled        the new one gets what it has missed, from all other replicas
               handed over   reads go to the new one; when they do everywhere, the old one drops it
               withdrawn     instead of that, where the plan has changed: the new one drops it
+              dropping      where a node gives up only some keyspaces: it deletes their keys
 
             No command fails for that. With --watch it is shown until nothing moves any more.
             """,

@@ -32,7 +32,7 @@ struct ClusterObserver {
         samples = sample(members)
         var reading = ClusterReading(
             seconds: seconds, epoch: status["cluster"]?["epoch"]?.integer ?? 0,
-            n: status["cluster"]?["n"]?.integer ?? 1, members: [])
+            n: (status["cluster"]?["n_max"] ?? status["cluster"]?["n"])?.integer ?? 1, members: [])
         var loads: [MemberLoad?] = []
         for member in members {
             let id = member["id"]?.string ?? ""

@@ -25,8 +25,9 @@ extension Cluster {
 
     /// What the members that run have sent to replicas that lacked it, since their starts.
     func copiedBytes() throws -> Int {
-        let name = "martlet_anti_entropy_bytes_repaired_total"
-        return Int(try running.reduce(0) { try $0 + $1.metric(name) })
+        try ["anti_entropy_bytes_repaired", "moves_bytes_streamed"].reduce(0) { sum, name in
+            sum + Int(try running.reduce(0) { try $0 + $1.metric("martlet_\(name)_total") })
+        }
     }
 
     /// Waits until nothing moves, and all members that run have the same ring. Returns that.

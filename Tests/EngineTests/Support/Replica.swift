@@ -137,7 +137,7 @@ struct Replica {
     }
 
     /// The disk says what it holds.
-    mutating func find(_ trees: [SumTree]) { apply(.treesFound(trees)) }
+    mutating func find(_ trees: [SumTree]) { apply(.treesFound(FoundTrees(whole: trees))) }
 
     /// Another topology holds from now on.
     mutating func adopt(_ change: TopologyChange, clusterIsEmpty: Bool = true) throws {

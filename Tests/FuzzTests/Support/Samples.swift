@@ -109,7 +109,8 @@ enum Samples {
         .differs(id: 10, record: objects[1].encoded()),
         .forwarded(id: 11, reply: Array("+OK\r\n".utf8)),
         .executed(id: 12, reply: Array(":1\r\n".utf8)), .refused(id: 13, .epoch),
-        .control([64, 65]),
+        .control([64, 65]), .tree(id: 15, .records(position: 5, from: [1])),
+        .treeTold(id: 16, .records([1, 8, 1, 9], next: [3], scale: 1)),
     ]
 
     static let handshakes: [PeerHandshake.Message] = {
@@ -140,7 +141,8 @@ enum Samples {
         let configured = keyspaces.compactMap {
             try? founded.applying($0, clusterIsEmpty: false)
         }
-        let reshaped = [TopologyChange.split(partitions: 128), .replicate(n: 2)].compactMap {
+        let shapes = [TopologyChange.split(partitions: 128), .replicate(n: 2)]
+        let reshaped = (shapes + keyspaces.suffix(1)).compactMap {
             try? joined.last?.applying($0, clusterIsEmpty: false)
         }
         return joined + moving(founded) + reshaped + configured
@@ -167,6 +169,7 @@ enum Samples {
         return [
             .setKeyspace(prefix: Array("cache:".utf8), quorums),
             .setKeyspace(prefix: [0xFF], Quorums()),
+            .setKeyspace(prefix: [1], Quorums(), n: .number(1)),
         ]
     }()
 
