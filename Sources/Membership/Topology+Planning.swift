@@ -41,7 +41,7 @@ extension Topology {
         if case .replace(let lost, let heir) = change, let lost = member(id: lost),
             let heir = member(id: heir)
         {
-            try aim(near: placement(with: heir.number, for: lost.number))
+            try aim(near: placement.with(heir.number, for: lost.number))
         } else {
             try aim(near: expectedPlacement)
         }
@@ -60,15 +60,6 @@ extension Topology {
             formerN: formerN == n ? nil : formerN,
             formerKeyspaces: plan?.formerKeyspaces
                 ?? (keyspaces == earlier.keyspaces ? nil : earlier.keyspaces))
-    }
-
-    private func placement(with heir: NodeNumber, for lost: NodeNumber) -> PlacementTable {
-        placement.replacing(
-            partitioning.all.compactMap { partition in
-                let row = placement.replicas(of: partition)
-                guard row.contains(lost), !row.contains(heir) else { return nil }
-                return (partition, row.map { $0 == lost ? heir : $0 })
-            })
     }
 
     mutating func steer(_ order: MovePlan.Order, plan number: UInt64) throws(TopologyRefusal) {
@@ -100,5 +91,16 @@ extension Topology {
         }
         try aim(near: placement)
         plan = MovePlan(number: aborted.number, state: .running, moves: movesLeft, origin: [])
+    }
+}
+
+extension PlacementTable {
+    fileprivate func with(_ heir: NodeNumber, for lost: NodeNumber) -> PlacementTable {
+        replacing(
+            partitioning.all.compactMap { partition in
+                let row = replicas(of: partition)
+                guard row.contains(lost), !row.contains(heir) else { return nil }
+                return (partition, row.map { $0 == lost ? heir : $0 })
+            })
     }
 }

@@ -136,7 +136,7 @@ import Testing
             set["keyspaces"]?.elements == [
                 [
                     "prefix": "\u{FFFD}a b", "prefix_hex": "ff612062", "r": 1, "w": "QUORUM",
-                    "pr": nil, "pw": nil, "dw": nil,
+                    "pr": nil, "pw": nil, "dw": nil, "n": nil,
                     "doubt": .string(doubt),
                 ]
             ])
@@ -152,10 +152,11 @@ import Testing
     @Test(
         arguments: [
             ("", "{}", "say which keyspace: /v1/keyspaces?prefix=…"),
-            ("?prefix=a", "{}", "say what to set: r, w, pr, pw or dw"),
-            ("?prefix=a", "[1]", "say what to set: r, w, pr, pw or dw"),
+            ("?prefix=a", "{}", "say what to set: n, r, w, pr, pw or dw"),
+            ("?prefix=a", "[1]", "say what to set: n, r, w, pr, pw or dw"),
             ("?prefix=a", "{", nil),
-            ("?prefix=a", #"{"n": 3}"#, "a keyspace has r, w, pr, pw and dw, but no 'n'"),
+            ("?prefix=a", #"{"x": 3}"#, "a keyspace has n, r, w, pr, pw and dw, but no 'x'"),
+            ("?prefix=a", #"{"n": 10}"#, "'n' is 1 to 9, or DEFAULT"),
             (
                 "?prefix=a", #"{"r": 17}"#,
                 "'r': a quorum is an integer from 0 to 16, ONE, QUORUM, ALL or DEFAULT"

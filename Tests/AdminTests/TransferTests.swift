@@ -51,7 +51,7 @@ import Testing
         let topology = try #require(begun)
         let report = TransferReport(topology, at: node(1), reachable: [2, 4].map(node))
         #expect(!report.underWay.isEmpty)
-        #expect(report.underWay.allSatisfy { $0.to == 4 && $0.stage == .announced })
+        #expect(report.underWay.allSatisfy { $0.to == 4 && $0.stage == .seeding })
         #expect(report.underWay.allSatisfy { $0.waitsFor == [3] })
         #expect(report.nodes.map(\.isReachable) == [true, true, false, true])
         // What is under way is still to be got.

@@ -127,7 +127,7 @@ extension ClusterScenarios.PlanScenarios {
             return meanwhile < 16 * Ballast.valueSize
         }
         let stages = try late.report("transfers")["under_way"]?.elements.map { $0["stage"] }
-        #expect(stages?.contains("filling") == true)
+        #expect(stages?.contains("seeding") == true)
 
         try cluster.copyAtFullSpeed()
         try cluster[0].order("resume")

@@ -38,7 +38,8 @@ import Testing
         let settled = ConsistencyRules(settings: Self.settings, topology: Self.topology)
         let needed = (1...5).flatMap { count in
             let row = (1...count).map { NodeNumber(rawValue: UInt16($0)) }
-            return settled.quorumsOfScan(quorum, Holding(row: row[...], nil, Tiers())).map(\.needed)
+            let holding = Holding(row: row[...], nil, Self.topology.tiers)
+            return settled.quorumsOfScan(quorum, holding).map(\.needed)
         }
         #expect(needed == [1, 2, 2, 3, 3])
         #expect(settled.strictest(quorum, of: [[]]).w == .number(2))

@@ -126,14 +126,9 @@ import Testing
     @Test mutating func `finer leaves are compared before keys are read`() throws {
         let partitioning = scope.routing.partitioning
         let count = Segments.count(of: partitioning, scale: 2)
-        objects.trees.whole.start(
-            with: partitioning.all.map { _ in
-                var tree = SumTree(isKnown: true, scale: 2)
-                for leaf in 0..<count {
-                    tree.set(KeySum(marks: 1, count: 1), of: leaf, of: count)
-                }
-                return tree
-            })
+        var tree = SumTree(isKnown: true, scale: 2)
+        for leaf in 0..<count { tree.set(KeySum(marks: 1, count: 1), of: leaf, of: count) }
+        objects.trees.start(with: FoundTrees(whole: partitioning.all.map { _ in tree }), &scope)
         let (id, partition) = try begin()
         // The fourth branch, its sixth segment, and that once more.
         let branch = try #require(answer(id, differing: [3]))

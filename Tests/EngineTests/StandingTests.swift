@@ -81,6 +81,19 @@ import Testing
         #expect(isDropped(replica))
     }
 
+    @Test func `who has not told is asked again, until a majority has`() throws {
+        var replica = try makeReplica()
+        replica.wait(ms: 500)
+        let asked = replica.epochQuestions.count
+        replica.wait(ms: 2000)
+        #expect(replica.epochQuestions.count > asked)
+        let question = try #require(replica.epochQuestions.last)
+        replica.answer(.epochTold(id: question, epoch: replica.topology.epoch), from: 2)
+        let enough = replica.epochQuestions.count
+        replica.wait(ms: 3000)
+        #expect(replica.epochQuestions.count <= enough)
+    }
+
     @Test func `without a majority it serves after a second`() throws {
         var replica = try makeReplica()
         replica.wait(ms: 10)

@@ -20,7 +20,7 @@ import Testing
             })
     }
 
-    private func carryOut(_ changes: TopologyChange..., _ walk: inout Walk) throws {
+    private func carryOut(_ changes: TopologyChange..., in walk: inout Walk) throws {
         for change in changes { try walk.stage(change) }
         if walk.topology.plan != nil { try walk.steer(.commit) }
         try walk.settle()
@@ -30,16 +30,16 @@ import Testing
     @Test(arguments: [1, 2, 4, 5])
     func `its keys come to that n and back, and others keep theirs`(n: Int) throws {
         var walk = Walk(try cluster(5))
-        try carryOut(set([1], n: n), &walk)
+        try carryOut(set([1], n: n), in: &walk)
         #expect(counts([1], walk.topology) == [n] && counts([], walk.topology) == [3])
-        try carryOut(.unsetKeyspace(prefix: [1]), &walk)
+        try carryOut(.unsetKeyspace(prefix: [1]), in: &walk)
         #expect(counts([1], walk.topology) == [3] && counts([], walk.topology) == [3])
         #expect(!walk.topology.isTiered)
     }
 
     @Test func `the longest prefix decides`() throws {
         var walk = Walk(try cluster(5))
-        try carryOut(set([1], n: 1), set([1, 1], n: 5), set([1, 2], n: nil), &walk)
+        try carryOut(set([1], n: 1), set([1, 1], n: 5), set([1, 2], n: nil), in: &walk)
         #expect(
             [[1], [1, 1], [1, 2], []].map { counts($0, walk.topology) } == [[1], [5], [3], [3]])
     }
@@ -58,8 +58,8 @@ import Testing
 
     @Test func `who joins gets its share of the keys with one replica, too`() throws {
         var walk = Walk(try cluster(4, partitions: 256))
-        try carryOut(set([1], n: 1), &walk)
-        try carryOut(.join(description(5)), &walk)
+        try carryOut(set([1], n: 1), in: &walk)
+        try carryOut(.join(description(5)), in: &walk)
         let topology = walk.topology
         for table in [topology.placement, topology.placement.narrowed(to: 1)] {
             let figures = PlacementFigures(

@@ -344,7 +344,8 @@ import Testing
         // Nobody has asked for it, so nobody is answered; and the log brings it to the members.
         #expect(apply(.committed(first), to: &authority, at: 1) == [])
         #expect(apply(.ticked, to: &authority, at: 1.1) == asked)
-        let progress = MoveProgress(settledEpoch: first.epoch)
+        let progress = MoveProgress(
+            settledEpoch: first.epoch, verified: first.transfers.map(\.partition))
         for number in 1...4 {
             #expect(
                 apply(.progressed(by: node(number), progress), to: &authority, at: 1.1) == [])

@@ -68,7 +68,7 @@ import Testing
         }
     }
 
-    @Test func `a partition is announced, filled, served and left`() throws {
+    @Test func `a partition is copied, announced, filled, served and left`() throws {
         var walk = Walk(
             try cluster(4).applying(.join(description(5)), clusterIsEmpty: false))
         try walk.take(try #require(walk.next()))
@@ -83,10 +83,12 @@ import Testing
             let primaries = walk.topology.placement.replicas(of: partition)
             #expect(primaries.contains(isServed ? node(5) : leaver))
             #expect(!primaries.contains(isServed ? leaver : node(5)))
-            #expect(Set(walk.topology.holders(of: partition)).isSuperset(of: [node(5), leaver]))
+            let holders = walk.topology.holders(of: partition)
+            #expect(holders.contains(leaver))
+            #expect(holders.contains(node(5)) == (transfer.stage != .seeding))
             try walk.take(try #require(walk.next()))
         }
-        #expect(seen == [.announced, .filling, .serving])
+        #expect(seen == [.seeding, .announced, .filling, .serving])
         #expect(!walk.topology.holders(of: partition).contains(leaver))
     }
 
@@ -98,7 +100,7 @@ import Testing
         let topology = walk.topology
         #expect(!topology.transfers.isEmpty)
         for transfer in topology.transfers {
-            #expect(transfer.stage == .announced)
+            #expect(transfer.stage == .seeding)
             #expect(topology.holders(of: transfer.partition).contains(node(2)))
         }
         let others = topology.partitioning.all.filter { topology.transfer(of: $0) == nil }
@@ -120,6 +122,9 @@ import Testing
         let before = try cluster(4)
         var walk = Walk(
             try before.applying(.join(description(5)), clusterIsEmpty: false))
+        try walk.settle(hasVerified: false)
+        #expect(walk.topology.transfers.allSatisfy { $0.stage == .seeding })
+        try walk.take(steps: 1)
         try walk.settle(hasVerified: false)
         #expect(!walk.topology.transfers.isEmpty)
         #expect(walk.topology.transfers.allSatisfy { $0.stage == .filling })
@@ -172,7 +177,7 @@ import Testing
         #expect(throws: TopologyRefusal.noPlan) { try walk.steer(.commit) }
     }
 
-    @Test(arguments: 0..<6)
+    @Test(arguments: 0..<5)
     func `a pause holds all partitions where they are, through further changes`(steps: Int) throws {
         var walk = Walk(try cluster(3).applying(.join(description(4)), clusterIsEmpty: false))
         try walk.take(steps: steps)
@@ -225,8 +230,8 @@ import Testing
         var meter = MoveMeter()
         meter.note(walk.topology, nowNs: 0)
         #expect(meter.rate(walk.topology, nowNs: 1) == nil)
-        try walk.take(steps: 3)
-        #expect(meter.rate(walk.topology, nowNs: 2_000_000_000) == 16)
+        try walk.take(steps: 4)
+        #expect(meter.rate(walk.topology, nowNs: 2_000_000_000) == 24)
         try walk.steer(.pause)
         meter.note(walk.topology, nowNs: 2_000_000_000)
         #expect(meter.rate(walk.topology, nowNs: 3_000_000_000) == nil)
@@ -291,7 +296,7 @@ import Testing
         #expect(reader.isAtEnd)
         // There is no such stage; from one to itself; from nobody to nobody.
         let malformed: [[UInt8]] = [
-            [5, 5, 0, 1, 0, 2, 9], [5, 1, 0, 1, 0, 1, 9], [5, 1, 0, 0, 0, 0, 9],
+            [5, 7, 0, 1, 0, 2, 9], [5, 1, 0, 1, 0, 1, 9], [5, 1, 0, 0, 0, 0, 9],
         ]
         for bytes in malformed {
             var reader = ByteReader(bytes)

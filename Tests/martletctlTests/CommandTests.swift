@@ -446,23 +446,19 @@ import Testing
             ),
             (
                 ["keyspace"],
-                "usage: martletctl keyspace list | set PREFIX NAME=QUORUM... | unset PREFIX"
+                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX"
             ),
             (
                 ["keyspace", "set", "a:"],
-                "usage: martletctl keyspace list | set PREFIX NAME=QUORUM... | unset PREFIX"
-            ),
-            (
-                ["keyspace", "set", "a:", "n=3"],
-                "n is the same for all keys: 'martletctl replicas N' changes it"
+                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX"
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],
-                "a quorum is set by r=, w=, pr=, pw= or dw=, not by 'x=3'"
+                "a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],
-                "a quorum is set by r=, w=, pr=, pw= or dw=, not by 'r'"
+                "a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by 'r'"
             ),
             (["keyspace", "set", "a:", "r=1", "r=2"], "'r' is given twice"),
             (["ring", "--tables"], "unknown argument '--tables'"),

@@ -32,7 +32,7 @@ import Testing
                   zone NODE ZONE              Put a member into another failure domain.
                   replace DEAD NEW            Have a member take the place of a lost one.
                   partitions Q                Double the number of partitions.
-                  replicas N                  Give all keys more or fewer replicas.
+                  replicas N                  Give keys more or fewer replicas.
                   forget [--plan] NODE...     Take out members that are lost for good.
                   remove [--plan] NODE...     The same as forget.
                   recover [--plan] NODE...    Go on after the loss of most voters.

@@ -82,9 +82,13 @@ struct Standing: Sendable {
         sureUntilNs = 0
         told = []
         newest = 0
+        askTheRest(&scope)
+    }
+
+    private mutating func askTheRest(_ scope: inout Scope) {
         deadlineNs = scope.now.monotonicNs + Self.patienceNs
         for node in scope.routing.members
-        where node != scope.routing.node && scope.routing.canReach(node) {
+        where node != scope.routing.node && scope.routing.canReach(node) && !told.contains(node) {
             ask(node, &scope)
         }
     }
@@ -146,6 +150,8 @@ struct Standing: Sendable {
         if isSure { sureUntilNs = scope.now.monotonicNs + Self.standstillNs }
         settle(&scope)
         let nowNs = scope.now.monotonicNs
+        // The node serves without their answers, which may be lost; but it moves nothing.
+        if !isConfirmed, !isAsking, nowNs >= deadlineNs { askTheRest(&scope) }
         guard waiting.contains(where: { $0.deadlineNs <= nowNs }) else { return }
         let due = waiting.filter { $0.deadlineNs <= nowNs }
         waiting.removeAll { $0.deadlineNs <= nowNs }

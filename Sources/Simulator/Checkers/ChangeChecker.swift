@@ -18,7 +18,12 @@ final class ChangeChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
-        case .proposed(let id, let change, let mayBeMade): proposed[id] = (change, mayBeMade)
+        case .proposed(let id, let change, let mayBeMade):
+            proposed[id] = (change, mayBeMade)
+            // A change that is none may be held against the first topology, which nobody follows.
+            if keyspaces.isEmpty, let first = scene.cluster.nodes.first?.disk.facts.topology {
+                keyspaces.append((first.epoch, first.keyspaces))
+            }
         case .decided(let id, let isMade): settle(id, isMade: isMade, scene)
         case .followed(_, let topology):
             for member in topology.members
