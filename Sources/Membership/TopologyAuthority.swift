@@ -26,6 +26,8 @@ public import Essentials
 ///
 /// Invariant: at most one topology is on its way to be committed, with the epoch after the newest.
 public struct TopologyAuthority: Sendable {
+    /// Between two steps of a plan, unless a quarter of the partitions on their way can take one.
+    private static let gatherNs: UInt64 = 700_000_000
     /// Proposals come from admins and starting nodes; a node joins with one. More than this many
     /// waiting means that somebody proposes in a loop.
     public static let proposalsMax = 64
@@ -70,6 +72,8 @@ public struct TopologyAuthority: Sendable {
     private var progress: [NodeNumber: MoveProgress] = [:]
     /// Whether anything has changed since the plan was looked at.
     private var mayMoveOn = true
+    /// Until then a step that few partitions take waits for more.
+    private var gatheringNs: UInt64 = 0
     /// Whether some member was found to store something, and nothing was flushed since.
     private var holdsData = false
 
@@ -130,20 +134,26 @@ public struct TopologyAuthority: Sendable {
         if case .ticked = event {
             resendIfDue(now: now, into: &effects)
             commitIfSettled(now: now, into: &effects)
-            moveOn(into: &effects)
+            moveOn(now: now, into: &effects)
         }
     }
 
     // MARK: Plans
 
     /// Takes the next step of the plan, where members are far enough, and asks how far they are.
-    private mutating func moveOn(into effects: inout [AuthorityEffect]) {
+    private mutating func moveOn(now: Now, into effects: inout [AuthorityEffect]) {
         guard topology.isMoving else { return }
         for node in topology.movingMembers { effects.append(.inquire(node)) }
         guard case .idle = work, mayMoveOn else { return }
-        mayMoveOn = false
         let progress = progress
-        if let next = topology.movingOn({ progress[$0] }) { append(next, nil, into: &effects) }
+        guard let next = topology.movingOn({ progress[$0] }) else { return mayMoveOn = false }
+        // Each step costs each member two fsyncs, and all that it has worked out about replicas.
+        let staying = topology.transfers.count { next.transfer(of: $0.partition) == $0 }
+        guard 4 * staying <= 3 * topology.transfers.count || now.monotonicNs >= gatheringNs else {
+            return
+        }
+        (mayMoveOn, gatheringNs) = (false, now.monotonicNs + Self.gatherNs)
+        append(next, nil, into: &effects)
     }
 
     /// Nodes that are started together make one plan, so that nothing moves twice.

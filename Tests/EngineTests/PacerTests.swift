@@ -50,6 +50,23 @@ private struct Foreground {
         #expect((load.pacer.grant(nowNs: load.nowNs + 1_000_000) > 0) == (commands == 0))
     }
 
+    /// Its passes are short, since workers do that; what clients feel of it is felt elsewhere.
+    @Test(arguments: [false, true])
+    func `a node that serves only peers streams at the least rate`(servesPeers: Bool) {
+        var pacer = Pacer(Pacer.Settings(rateMax: 100_000_000, rateMin: 1_000_000))
+        var streamed = 0
+        for step in 1...10_000 as ClosedRange<UInt64> {
+            let nowNs = step * 1_000_000
+            if servesPeers { pacer.notePeerRequest() }
+            pacer.notePass(ns: 10_000)
+            pacer.tick(nowNs: nowNs)
+            guard step > 5000, pacer.grant(nowNs: nowNs) > 0 else { continue }
+            streamed += pacer.chunkBytes
+            pacer.noteStreamed(bytes: pacer.chunkBytes, records: 0)
+        }
+        #expect((servesPeers ? 3_000_000..<8_000_000 : 100_000_000..<Int.max).contains(streamed))
+    }
+
     @Test func `long passes slow nothing down where nobody waits for them`() {
         var pacer = Pacer()
         for step in 1...20_000 as ClosedRange<UInt64> {

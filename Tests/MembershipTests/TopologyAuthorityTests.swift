@@ -357,6 +357,22 @@ import Testing
         #expect(apply(.ticked, to: &authority, at: 1.3) == asked + [.append(second)])
     }
 
+    @Test func `a step that few partitions can take waits a moment for more`() throws {
+        let planned = try cluster(3).applying(.join(description(4)), clusterIsEmpty: false)
+        var authority = deciding(planned)
+        let first = try #require(planned.movingOn { _ in nil })
+        _ = apply(.ticked, to: &authority, at: 1)
+        _ = apply(.committed(first), to: &authority, at: 1)
+        let progress = MoveProgress(
+            settledEpoch: first.epoch, verified: first.transfers.prefix(2).map(\.partition))
+        for number in 1...4 {
+            _ = apply(.progressed(by: node(number), progress), to: &authority, at: 1.1)
+        }
+        let second = AuthorityEffect.append(try #require(first.movingOn { _ in progress }))
+        #expect(!apply(.ticked, to: &authority, at: 1.2).contains(second))
+        #expect(apply(.ticked, to: &authority, at: 1.8).contains(second))
+    }
+
     @Test func `who holds writes is released only where the change will never be made`() throws {
         var authority = TopologyAuthority(topology: try cluster(3), node: node(1), term: 2)
         func answer(epoch: UInt64, term: UInt64) -> [AuthorityEffect] {

@@ -91,6 +91,8 @@ public struct Pacer: Sendable {
     private var lastQuietNs: UInt64 = 0
     /// Whether there was nobody to disturb in the last interval, here or at a peer.
     private var isAlone = false
+    /// Whether there were too few commands to go by.
+    private var isDeaf = false
 
     public init(_ settings: Settings = Settings()) { self.settings = settings }
 
@@ -139,7 +141,8 @@ public struct Pacer: Sendable {
         )
         intervalStartNs = nowNs
         spentInInterval = 0
-        isAlone = verdicts.0 == .idle && peerRequests < QuietLevel.samplesMin
+        isDeaf = verdicts.0 == .idle
+        isAlone = isDeaf && peerRequests < QuietLevel.samplesMin
         peerRequests = 0
         guard !listens(isQuiet: isQuiet, isAlone: verdicts.0 == .idle, nowNs) else { return }
         switch verdicts {
@@ -245,12 +248,17 @@ public struct Pacer: Sendable {
     /// So many records go past the loop, in bulk, to fill a replica or as one. With nobody to
     /// disturb that is at full speed from the start, since it keeps no pass waiting.
     mutating func noteStreamed(bytes: Int, records: Int) {
-        spend(isAlone ? bytes * rate / max(1, settings.rateMax) : bytes + records * Self.recordCost)
+        let cost = isAlone ? bytes : bytes + records * Self.recordCost
+        spend(cost * rate / max(1, streamRate))
     }
+
+    /// Passes tell nothing of what streams take from processors and disks. So where all clients are
+    /// at other nodes, whose p99 is not known here, they go at the least rate.
+    private var streamRate: Int { isAlone ? settings.rateMax : isDeaf ? settings.rateMin : rate }
 
     /// Bytes of such records that are sent at once: what some 30 ms allow.
     var chunkBytes: Int {
-        min(max((isAlone ? settings.rateMax : rate / 4) / 32, 4 << 10), 512 << 10)
+        min(max(streamRate / (isAlone ? 32 : 128), 4 << 10), 512 << 10)
     }
 
     /// A pause of work that is not paid by the byte, lengthened as the level demands: at most

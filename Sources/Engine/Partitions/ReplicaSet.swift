@@ -42,12 +42,15 @@ final class ReplicaSet: Sendable {
     /// Reads ask no fallback from this place on.
     private let readableEnd: Int
 
-    /// - Parameter count: of the partition's replicas, so many keep the keys; the others are their
-    ///   first fallbacks.
+    /// - Parameters:
+    ///   - placedCount: how many nodes the table names, at most. Looking for more fallbacks than
+    ///     there are would walk the whole ring, for each partition in each epoch.
+    ///   - count: of the partition's replicas, so many keep the keys; the others are their first
+    ///     fallbacks.
     init(
-        of partition: PartitionID, in table: PlacementTable, _ transfer: Transfer? = nil,
-        primaries count: Int = .max, by view: PlacementView, for node: NodeNumber,
-        hasGap: Bool = false
+        of partition: PartitionID, in table: PlacementTable, over placedCount: Int = .max,
+        _ transfer: Transfer? = nil, primaries count: Int = .max, by view: PlacementView,
+        for node: NodeNumber, hasGap: Bool = false
     ) {
         self.partition = partition
         positions = table.partitioning.positions(of: partition)
@@ -56,7 +59,8 @@ final class ReplicaSet: Sendable {
         let row = Array(table.replicas(of: partition).prefix(count))
         let companion = transfer?.companion
         let later = table.replicas(of: partition).dropFirst(count)
-        let fallbacks = (later + table.fallbacks(of: partition, count: Self.fallbacksMax))
+        let wanted = min(Self.fallbacksMax, placedCount - row.count - later.count)
+        let fallbacks = (later + table.fallbacks(of: partition, count: wanted))
             .prefix(Self.fallbacksMax)
         primaries = row.count
         holders = row.count + (companion == nil ? 0 : 1)

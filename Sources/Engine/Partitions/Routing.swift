@@ -16,6 +16,8 @@ struct Routing: Sendable {
     /// See `Topology.departed`. Looked up and never iterated.
     private(set) var departed: Set<NodeNumber>
     private var table: PlacementTable
+    /// How many nodes it names.
+    private var placedCount: Int
     /// Partitions on their way to other replicas. Ascending.
     private(set) var transfers: [Transfer]
     private(set) var isPaused: Bool
@@ -48,6 +50,7 @@ struct Routing: Sendable {
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
         table = topology.placement
+        placedCount = table.members.count
         transfers = topology.transfers
         isPaused = topology.plan?.state == .paused
         fences = topology.fences
@@ -153,7 +156,7 @@ struct Routing: Sendable {
         sets = Array(repeating: nil, count: fences.count)
         epoch = topology.epoch
         flushStamp = stamp
-        table = after
+        (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         tiers = topology.tiers
@@ -205,7 +208,8 @@ struct Routing: Sendable {
 
     private func makeSet(_ partition: PartitionID, _ replicas: Holding.Replicas) -> ReplicaSet {
         ReplicaSet(
-            of: partition, in: table, replicas.transfer, primaries: replicas.primaries.count,
+            of: partition, in: table, over: placedCount, replicas.transfer,
+            primaries: replicas.primaries.count,
             by: PlacementView(epoch: epoch, fence: fences[partition.index]), for: node,
             hasGap: gaps.contains(partition))
     }
