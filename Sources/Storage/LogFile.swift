@@ -27,7 +27,8 @@ struct LogFile: Hashable {
 /// A file is a row of blocks of 32 KiB. A record is one fragment or several; each has a header of
 /// checksum (4), length (2, little-endian) and kind (1). A record begins with the sequence number
 /// of its first operation (8, little-endian) and the number of operations (4): each record begins
-/// where the one before has ended, over all files. Checksums are RocksDB's to look at.
+/// where the one before has ended, over all files; or one later, where a table was ingested in
+/// between. Checksums are RocksDB's to look at.
 struct LogWalk {
     /// Where something is missing.
     struct Hole: Equatable {
@@ -135,7 +136,9 @@ struct LogWalk {
         self.head = nil
         let sequence = head.prefix(8).reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
         let count = head.suffix(4).reversed().reduce(UInt64(0)) { $0 << 8 | UInt64($1) }
-        if let next, sequence > next { hole = Hole(file: file, sequence: next) }
+        if let next, sequence > next, sequence - next > 1 {
+            hole = Hole(file: file, sequence: next)
+        }
         next = max(next ?? 0, sequence &+ count)
     }
 }

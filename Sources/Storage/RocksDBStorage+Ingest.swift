@@ -19,7 +19,14 @@ extension RocksDBStorage {
         // One that is left goes with the next start.
         defer { try? DataDirectory.remove(path) }
         try writeTable(chunks, family, to: path)
-        try takeOver(path, family)
+        // Each may use up a sequence number of which the log does not tell. With a record before
+        // each, no more than one is missing there in a row: see `LogWalk`.
+        try takingOver.withLock { _ throws(StorageError) in
+            guard try handles.write(WriteBatch(), mayStall: true) != .diskFull else {
+                throw .full(reason: "\(options.directory) has no room for more partitions")
+            }
+            try takeOver(path, family)
+        }
     }
 
     private func writeTable(

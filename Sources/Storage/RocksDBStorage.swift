@@ -28,6 +28,8 @@ public final class RocksDBStorage: StorageEngine {
     let handles: RocksDBHandles
     /// Tables in which a damaged block was met, and that were not looked into since.
     let suspectedTables = Mutex<Set<String>>([])
+    /// Held while RocksDB takes a table over.
+    let takingOver = Mutex(())
     /// Whether writes go on however much waits to be merged.
     private let isBesideDamage = Atomic(false)
     private let mark: LogMark

@@ -1,4 +1,5 @@
 import Foundation
+import Records
 import Testing
 
 @testable import Storage
@@ -43,6 +44,27 @@ import Testing
                 storage.close()
             }
         }
+    }
+
+    /// A table that lies over other records uses up a sequence number, and writes no record.
+    @Test(arguments: [false, true])
+    func `tables that are ingested leave no hole`(isInOrder: Bool) throws {
+        let scratch = try Scratch()
+        let storage = try scratch.open()
+        // Keeps all files of the log from here on.
+        try storage.put("fact", "1", in: .meta)
+        try storage.put("a", "written")
+        let key = Array("a".utf8)
+        for turn in 0..<6 {
+            var chunk = PackedRecords()
+            chunk.append(key: key.span, value: key.span)
+            try storage.ingest([chunk], into: .objects)
+            if turn % 3 == 2 { try storage.put("a", "written") }
+        }
+        if isInOrder { try storage.closeInOrder() } else { storage.close() }
+        let again = try scratch.open()
+        #expect(try again.get("a") == "written")
+        again.close()
     }
 
     @Test(arguments: [0.5, 0.999, 0.0])
