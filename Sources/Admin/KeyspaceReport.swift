@@ -14,8 +14,6 @@ public struct KeyspaceReport: Sendable {
     public var keyspaces: [Keyspace]
     /// What the settings come to for keys with another n; nil: the same.
     public var settingsByN: (@Sendable (Int) -> QuorumReport)?
-    /// How many replicas the keys of a prefix have at the moment; nil: their n.
-    public var replicasNow: (@Sendable ([UInt8]) -> Int)?
     /// Whether there is a plan: keys may not have their n yet.
     public var isMoving: Bool
 
@@ -59,23 +57,12 @@ public struct KeyspaceReport: Sendable {
             members.append(JSON.Member(name.text, Self.json(keyspace.quorums[name])))
         }
         members.append(JSON.Member("n", keyspace.n.map(JSON.integer) ?? .null))
-        members.append(JSON.Member("doubt", doubt(of: keyspace).map(JSON.string) ?? .null))
-        return .object(members)
-    }
-
-    /// Quorums hold at once, and a lesser n only when the plan is over.
-    private func doubt(of keyspace: Keyspace) -> String? {
-        let wanted = keyspace.n ?? n
-        if let lasting = doubt(of: keyspace, n: wanted) { return lasting }
-        guard let now = replicasNow?(keyspace.prefix), now > wanted else { return nil }
-        return doubt(of: keyspace, n: now).map { "until its keys have n = \(wanted), " + $0 }
-    }
-
-    private func doubt(of keyspace: Keyspace, n: Int) -> String? {
+        let n = keyspace.n ?? n
         var numbers = settingsByN?(n) ?? settings
         numbers.r = keyspace.quorums.r?.count(of: n) ?? numbers.r
         numbers.w = keyspace.quorums.w?.count(of: n) ?? numbers.w
-        return numbers.doubt(n: n)
+        members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))
+        return .object(members)
     }
 
     private static func json(_ quorum: Quorum?) -> JSON {

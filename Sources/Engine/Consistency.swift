@@ -107,6 +107,16 @@ public struct Consistency: Sendable, Equatable {
         return result
     }
 
+    /// For keys that have more `replicas` than their n for now. Where reads meet writes among n,
+    /// they do so meanwhile: a number that is no majority of the replicas becomes one.
+    func meeting(among replicas: Int) -> Consistency {
+        guard replicas > n, r + w > n else { return self }
+        var result = self
+        if 2 * counts.r.of(replicas) <= replicas { result.counts.r.replace(by: .quorum) }
+        if 2 * counts.w.of(replicas) <= replicas { result.counts.w.replace(by: .quorum) }
+        return result
+    }
+
     /// As it travels with a forwarded request, with what is left of the time. Words travel only
     /// where they mean two numbers: builds that know none take them for `ALL`.
     func forPeer(_ replicas: ReplicaSet, timeoutMs: UInt32) -> PeerConsistency {

@@ -17,6 +17,9 @@ public import Placement
 /// nodes of two epochs could disagree about. What a change cannot do is to make up for requests
 /// that were begun before it, here or elsewhere: whoever goes from one way to have r + w > n to
 /// another raises the one first, and lowers the other when every node has adopted that.
+///
+/// A keyspace's quorums hold at once, and a lesser n only when its plan is over. Numbers that are
+/// lowered along with n are majorities until then: see `Consistency.meeting(among:)`.
 public struct ConsistencyRules: Sendable {
     /// What the node's settings say.
     private let settings: Consistency
@@ -26,6 +29,8 @@ public struct ConsistencyRules: Sendable {
     private let tiers: Tiers
     /// The fewest replicas that a partition has, and the most that one has or is to have.
     private let replicas: ClosedRange<Int>
+    /// The most that one has.
+    private let rowSize: Int
     private let isMoving: Bool
     /// A mistake to make, for the simulator to find.
     package var bug = DeliberateBug.none
@@ -38,19 +43,24 @@ public struct ConsistencyRules: Sendable {
         let table = topology.placement
         let fewest = table.partitioning.all.lazy.map { table.replicas(of: $0).count }.min()
         replicas = (fewest ?? 1)...max(topology.nMax, table.replicaCount)
+        rowSize = table.replicaCount
         isMoving = topology.isMoving
     }
 
     /// Whether it depends on the key.
-    public var dependsOnKey: Bool { !keyspaces.isEmpty }
+    public var dependsOnKey: Bool { !keyspaces.isEmpty || !tiers.counts.prefixes.isEmpty }
 
     /// The numbers for a request on a key, of which its command and its connection together ask
     /// for `wanted`.
     public func resolve(_ wanted: ConsistencyOverride, for key: [UInt8]) -> Consistency {
-        guard let policy = keyspaces.policy(of: key) else { return resolve(wanted) }
-        var quorums = policy.quorums
-        if bug == .ignoresKeyspaceW { quorums.w = nil }
-        return settings.replaced(by: quorums).replaced(by: wanted).among(policy.n ?? n)
+        var usual = settings
+        if let policy = keyspaces.policy(of: key) {
+            var quorums = policy.quorums
+            if bug == .ignoresKeyspaceW { quorums.w = nil }
+            usual = settings.replaced(by: quorums).among(policy.n ?? n)
+        }
+        if isMoving { usual = usual.meeting(among: min(tiers.counts.count(of: key), rowSize)) }
+        return usual.replaced(by: wanted)
     }
 
     /// What a command of a transaction runs under: the most that any of its keys asks for. In

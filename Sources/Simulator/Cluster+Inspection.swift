@@ -17,15 +17,20 @@ extension Cluster {
         return self[index].disk.records[key].flatMap { try? Object(decoding: $0) }
     }
 
-    /// The record of a key on a node's disk, unless it is a tombstone that goes: it does so at one
-    /// replica after the other.
+    /// The record of a key on a node's disk, without what goes at one replica after the other: a
+    /// tombstone, and what a context says of members that are gone.
     func lastingRecord(_ key: ObjectKey, on index: Int) -> [UInt8]? {
         guard let record = self[index].disk.records[key] else { return nil }
+        guard var object = try? Object(decoding: record) else { return record }
         // One that comes back once more, by a repair that was under way, is given another event.
-        guard graves[key] != nil, var object = try? Object(decoding: record) else { return record }
-        // A replica may not have come to a value that is past its deadline.
-        object.expire(nowMs: now(index).wallMs)
-        return object.hasValue ? record : nil
+        if graves[key] != nil {
+            // A replica may not have come to a value that is past its deadline.
+            var expired = object
+            expired.expire(nowMs: now(index).wallMs)
+            guard expired.hasValue else { return nil }
+        }
+        object.retire(object.idleActors(of: Set(nodes.filter(\.isRetired).map(\.number))))
+        return object.encoded()
     }
 
     /// What a node's disk has of a key, and what purged tombstones of it had seen.

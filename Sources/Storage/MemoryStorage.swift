@@ -129,11 +129,15 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
-    public func ingest(_ chunks: [PackedRecords], into family: Family) throws(StorageError) {
-        var batch = WriteBatch()
-        for record in chunks.flatMap(\.records) { batch.put(record.key, record.value, in: family) }
-        try writeOrThrow(batch)
-        try sync()
+    public func prepareIngest(_ chunks: [PackedRecords], into family: Family) -> Ingest {
+        { () throws(StorageError) in
+            var batch = WriteBatch()
+            for record in chunks.flatMap(\.records) {
+                batch.put(record.key, record.value, in: family)
+            }
+            try self.writeOrThrow(batch)
+            try self.sync()
+        }
     }
 
     public func sync() throws(StorageError) {

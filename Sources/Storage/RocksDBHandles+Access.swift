@@ -134,11 +134,11 @@ extension RocksDBHandles {
         if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
     }
 
-    func flush() throws(StorageError) {
+    func flush(_ families: [Family] = Family.allCases) throws(StorageError) {
         let options: OpaquePointer = unsafe rocksdb_flushoptions_create()
         defer { unsafe rocksdb_flushoptions_destroy(options) }
         unsafe rocksdb_flushoptions_set_wait(options, 1)
-        for family in Family.allCases {
+        for family in families {
             var status: StatusPointer = nil
             unsafe rocksdb_flush_cf(database, options, pointer(family), &status)
             if let status = unsafe RocksDBStatus(taking: status) { throw status.error }

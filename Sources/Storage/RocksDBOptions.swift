@@ -26,6 +26,8 @@ internal import Records
     static let level0CompactionFiles = 4
     static let level0SlowdownFiles = 12
     static let level0StopFiles = 20
+    /// With so many, tables from outside wait for a merge, so that writes need not.
+    static let level0IngestFiles = 8
 
     /// A table in which so many of a run of neighbouring records are deletions is rewritten, so
     /// that what was deleted gives its space back, and nobody reads past it.
@@ -148,6 +150,7 @@ internal import Records
     ) -> OpaquePointer {
         let all: OpaquePointer = unsafe rocksdb_options_create()
         unsafe martlet_options_set_order(UnsafeMutableRawPointer(all))
+        if family == .objects { unsafe martlet_options_leave_gaps(UnsafeMutableRawPointer(all)) }
         let memtable = memtableBytes(options, family)
         unsafe rocksdb_options_set_write_buffer_size(all, memtable)
         unsafe rocksdb_options_set_max_write_buffer_number(all, Int32(memtablesMax))

@@ -1,5 +1,6 @@
 internal import CRocksDB
 internal import CRocksDBEvents
+internal import Glibc
 public import Records
 internal import Synchronization
 
@@ -7,26 +8,53 @@ extension RocksDBStorage {
     /// Of a table file before RocksDB has taken it over.
     static let draftSuffix = ".draft"
     private static let lastDraft = Atomic<UInt64>(0)
+    /// How long a table waits for merges, and how often it looks.
+    private static let mergeWaitMsMax: UInt32 = 30_000
+    private static let mergeLookMs: UInt32 = 20
 
-    public func ingest(_ chunks: [PackedRecords], into family: Family) throws(StorageError) {
+    public func prepareIngest(
+        _ chunks: [PackedRecords], into family: Family
+    ) throws(StorageError) -> Ingest {
         checkOpen()
-        guard chunks.contains(where: { $0.count > 0 }) else { return }
-        guard try checkSpace() == .ample else {
-            throw .full(reason: "\(options.directory) has no room for more partitions")
-        }
+        guard chunks.contains(where: { $0.count > 0 }) else { return {} }
+        guard try checkSpace() == .ample else { throw noRoom }
         let number = Self.lastDraft.add(1, ordering: .relaxed).newValue
         let path = "\(options.directory)/\(number)\(Self.draftSuffix)"
         // One that is left goes with the next start.
-        defer { try? DataDirectory.remove(path) }
-        try writeTable(chunks, family, to: path)
-        // Each may use up a sequence number of which the log does not tell. With a record before
-        // each, no more than one is missing there in a row: see `LogWalk`.
-        try takingOver.withLock { _ throws(StorageError) in
-            guard try handles.write(WriteBatch(), mayStall: true) != .diskFull else {
-                throw .full(reason: "\(options.directory) has no room for more partitions")
-            }
-            try takeOver(path, family)
+        do {
+            try writeTable(chunks, family, to: path)
+        } catch {
+            try? DataDirectory.remove(path)
+            throw error
         }
+        return { () throws(StorageError) in
+            defer { try? DataDirectory.remove(path) }
+            try self.takingOver.withLock { _ throws(StorageError) in try self.ingest(path, family) }
+        }
+    }
+
+    private var noRoom: StorageError {
+        .full(reason: "\(options.directory) has no room for more partitions")
+    }
+
+    private func ingest(_ path: String, _ family: Family) throws(StorageError) {
+        checkOpen()
+        try waitForLevel0(family)
+        if try takeOver(path, family, mayFlush: false) { return }
+        // RocksDB would have all writes wait for that.
+        try handles.flush([family])
+        _ = try takeOver(path, family, mayFlush: true)
+    }
+
+    /// A table goes there if it fits nowhere below.
+    private func waitForLevel0(_ family: Family) throws(StorageError) {
+        for _ in 0..<Self.mergeWaitMsMax / Self.mergeLookMs {
+            let tables = handles.property(.level0Files, family)
+            guard tables >= RocksDBOptions.level0IngestFiles else { return }
+            guard !isBesideDamage.load(ordering: .relaxed) else { break }
+            usleep(Self.mergeLookMs * 1000)
+        }
+        throw .refused(reason: "too many tables of \(options.directory) wait to be merged")
     }
 
     private func writeTable(
@@ -56,10 +84,18 @@ extension RocksDBStorage {
     }
 
     /// Writes to the database wait while its list of tables is synced.
-    private func takeOver(_ path: String, _ family: Family) throws(StorageError) {
+    ///
+    /// - Returns: false where memtables have something of its range, and may not be flushed.
+    private func takeOver(
+        _ path: String, _ family: Family, mayFlush: Bool
+    ) throws(StorageError) -> Bool {
+        // Each may use up a sequence number of which the log does not tell. With a record before
+        // each, no more than one is missing there in a row: see `LogWalk`.
+        guard try handles.write(WriteBatch(), mayStall: true) != .diskFull else { throw noRoom }
         let options = unsafe rocksdb_ingestexternalfileoptions_create()
         defer { unsafe rocksdb_ingestexternalfileoptions_destroy(options) }
         unsafe rocksdb_ingestexternalfileoptions_set_move_files(options, 1)
+        unsafe rocksdb_ingestexternalfileoptions_set_allow_blocking_flush(options, mayFlush ? 1 : 0)
         unsafe martlet_ingest_options_leave_file(UnsafeMutableRawPointer(options))
         var status: StatusPointer = nil
         unsafe path.withCString { path in
@@ -67,6 +103,8 @@ extension RocksDBStorage {
             unsafe rocksdb_ingest_external_file_cf(
                 handles.database, handles.pointer(family), paths, 1, options, &status)
         }
-        if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
+        guard let status = unsafe RocksDBStatus(taking: status) else { return true }
+        guard status.text.contains("requires flush") else { throw status.error }
+        return false
     }
 }

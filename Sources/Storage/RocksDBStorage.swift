@@ -31,7 +31,7 @@ public final class RocksDBStorage: StorageEngine {
     /// Held while RocksDB takes a table over.
     let takingOver = Mutex(())
     /// Whether writes go on however much waits to be merged.
-    private let isBesideDamage = Atomic(false)
+    let isBesideDamage = Atomic(false)
     private let mark: LogMark
     private let isClosed = Atomic(false)
     private let space: Mutex<SpaceFloor>

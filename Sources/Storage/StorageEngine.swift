@@ -28,12 +28,12 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// An error is final: the engine may no longer be trusted to write, and the process should end.
     func write(_ batch: borrowing WriteBatch, mayStall: Bool) throws(StorageError) -> WriteResult
 
-    /// Puts records in as one table file, past the log and the memtables; each replaces what there
-    /// is under its key. They are durable when this returns, and after an error there or not, but
-    /// all alike. Blocks: never on a loop.
+    /// Makes a table file of records, and returns what puts it in, past the log and the memtables.
+    /// Blocks, and keeps nobody else waiting.
     ///
     /// - Parameter chunks: their keys ascend, from the first of the first to the last of the last.
-    func ingest(_ chunks: [PackedRecords], into family: Family) throws(StorageError)
+    func prepareIngest(_ chunks: [PackedRecords], into family: Family) throws(StorageError)
+        -> Ingest
 
     /// Makes everything durable that was written before the call. Blocks for an fsync.
     ///
@@ -177,3 +177,10 @@ public struct ScrubProgress: Equatable, Sendable {
 
     public init() {}
 }
+
+/// Puts in what `StorageEngine.prepareIngest` was given; each record replaces what there is under
+/// its key. They are durable when this returns, and after an error there or not, but all alike.
+///
+/// To be called once. Blocks, and all writes wait for a part of it: neither for a loop, nor for a
+/// thread that gives way to others.
+public typealias Ingest = @Sendable () throws(StorageError) -> Void

@@ -39,6 +39,8 @@ struct AdminClient {
                 password == nil
                     ? "a password is needed: use --password-file FILE, or set MARTLET_PASSWORD"
                     : "the password is wrong")
+        case 414:
+            throw .usage("a key or a prefix is too long to be sent to the admin port")
         default:
             // Every refusal has its reason in it.
             let reason = (try? JSON(parsing: response.body))?["error"]?.string

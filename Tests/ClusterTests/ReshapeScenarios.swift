@@ -66,9 +66,6 @@ extension ClusterScenarios.ReshapeScenarios {
         #expect(Int(shed.reduce(0, +)) >= 2 * ballast.keys.count)
         #expect(try cluster[0].report("status")["cluster"]?["n_max"] == 4)
 
-        let note = try cluster[0].order("keyspace", "set", "unused:", "n=1", "r=1", "w=1")
-        #expect(note.contains("until its keys have n = 1, r + w is 2"))
-
         // The only replica of some keys goes.
         try cluster[0].order("keyspace", "set", "register:", "n=DEFAULT")
         try cluster[0].order("weigh", "2", "10")

@@ -89,6 +89,34 @@ import Testing
         #expect(try resolve("x", connection: "R ALL", command: "R DEFAULT").r == 2)
     }
 
+    @Test func `numbers that are lowered along with n are majorities until it has dropped`() throws
+    {
+        var three = Self.topology
+        for number in 3...4 {
+            let joiner = MemberDescription(
+                id: UniqueID(high: 1, low: UInt64(number)),
+                addresses: MemberAddresses(
+                    peer: "h\(number):1", client: "h\(number):2", admin: "h\(number):3"),
+                zone: "", weight: 100)
+            three = try three.applying(.join(joiner), clusterIsEmpty: true)
+        }
+        func numbers(n: Int, _ asked: String = "") throws -> [Int] {
+            let change = TopologyChange.setKeyspace(
+                prefix: [1], try wanted("R 1 W 1").quorums, n: .number(n))
+            let rules = ConsistencyRules(
+                settings: Self.settings,
+                topology: try three.applying(change, clusterIsEmpty: false))
+            let override = asked.isEmpty ? ConsistencyOverride() : try wanted(asked)
+            let found = rules.resolve(override, for: [1, 2]).bounded(by: 3)
+            return [found.r, found.w]
+        }
+        #expect(try numbers(n: 1) == [2, 2])
+        #expect(try numbers(n: 1, "R 1") == [1, 2])
+        // Nothing is promised by these.
+        #expect(try numbers(n: 2) == [1, 1])
+        #expect(try numbers(n: 3) == [1, 1])
+    }
+
     @Test func `whether it depends on the key is known in advance`() throws {
         #expect(try rules().dependsOnKey)
         #expect(!ConsistencyRules(settings: Self.settings, topology: Self.topology).dependsOnKey)

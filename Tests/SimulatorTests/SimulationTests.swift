@@ -7,11 +7,12 @@ import Testing
     private static let seeds = first(70) { $0.isUsual } + onceBroken
     /// A command that had written before a flush, and was begun anew, was denied; and a node took
     /// what a client remembered of a purged key for writes that it had forgotten; and a value that
-    /// was lifted was counted under the deadline of another. The last four misled checkers, by
-    /// members that are gone, a read beside a purge, and a PERSIST that lay with a fallback.
+    /// was lifted was counted under the deadline of another. The last six misled checkers, by
+    /// members that are gone, a read beside a purge, a PERSIST that lay with a fallback, and a
+    /// right clock of one who was no member yet.
     private static let onceBroken: [UInt64] = [
         121_002_569, 121_002_873, 300_010_978, 536, 2152, 906_442, 932_318, 1_391_788_855,
-        1_391_790_572,
+        1_391_790_572, 440_002_030, 440_022_916,
     ]
     /// What only other kinds of runs bring about counts, too.
     private static let otherSeeds =

@@ -52,8 +52,8 @@ import Testing
             }
             return chunk
         }
-        try storage.ingest(chunks, into: .objects)
-        try storage.ingest([], into: .objects)
+        try storage.prepareIngest(chunks, into: .objects)()
+        try storage.prepareIngest([], into: .objects)()
         try storage.put("d", "after")
         let values = try storage.keys().map { try storage.get($0) }
         #expect(values == ["before", "ingested", "ingested", "after"])

@@ -1,35 +1,49 @@
 internal import Engine
 internal import Logging
+internal import Platform
 internal import Records
 internal import Storage
 
 extension BulkWork {
-    /// Blocks.
-    func carryOut(_ services: NodeServices) -> BulkResult {
+    /// Blocks. `done` is called once, on any thread.
+    func carryOut(_ services: NodeServices, done: @escaping @Sendable (BulkResult) -> Void) {
+        let storage = services.storage
         do throws(StorageError) {
             switch self {
             case .pack(var packing):
                 let (start, end, limits) = (packing.start, packing.end, packing.limits)
-                let ending = try services.storage.scan(
-                    .objects, from: start, to: end, limits: limits
-                ) {
+                let ending = try storage.scan(.objects, from: start, to: end, limits: limits) {
                     packing.add(key: $0, value: $1)
                     return true
                 }
-                guard case .more(let next) = ending else { return packing.result(next: nil) }
-                return packing.result(next: next)
+                guard case .more(let next) = ending else { return done(packing.result(next: nil)) }
+                done(packing.result(next: next))
             case .load(var loading):
-                try services.storage.ingest(loading.sift(), into: .objects)
-                return loading.result
+                let ingest = try storage.prepareIngest(loading.sift(), into: .objects)
+                let (result, failure) = (loading.result, failure)
+                let finish: @Sendable () -> Void = {
+                    do throws(StorageError) {
+                        try ingest()
+                        done(result)
+                    } catch {
+                        Self.tell(error, services)
+                        done(failure)
+                    }
+                }
+                if !services.ingestWorker.submit(finish) { finish() }
             }
         } catch {
-            if error.isDamage {
-                services.noteDamage("records of a partition on its way cannot be read", error)
-            } else {
-                services.log.warn(
-                    "a partition on its way is copied key by key", ["reason": .describing(error)])
-            }
-            return failure
+            Self.tell(error, services)
+            done(failure)
+        }
+    }
+
+    private static func tell(_ error: StorageError, _ services: NodeServices) {
+        if error.isDamage {
+            services.noteDamage("records of a partition on its way cannot be read", error)
+        } else {
+            services.log.warn(
+                "a partition on its way is copied key by key", ["reason": .describing(error)])
         }
     }
 }

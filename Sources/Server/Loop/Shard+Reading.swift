@@ -51,8 +51,9 @@ extension Shard {
         let services = services
         let mailbox = services.mailboxes[index]
         let isAccepted = services.backgroundWorkers.submit {
-            let result = work.carryOut(services)
-            mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })
+            work.carryOut(services) { result in
+                mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })
+            }
         }
         if !isAccepted { apply(.bulkDone(work.failure)) }
     }

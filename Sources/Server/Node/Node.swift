@@ -377,6 +377,7 @@ public final class Node {
         services.committer.shutdown()
         services.workers.shutdown()
         services.backgroundWorkers.shutdown()
+        services.ingestWorker.shutdown()
         do throws(StorageError) {
             try facts.store(trustHorizonMs: horizonMs)
             try services.epochCeiling.end(facts)

@@ -23,6 +23,8 @@ final class NodeServices: Sendable {
     let workers: WorkerPool
     /// For scans and sweeps that no client waits for.
     let backgroundWorkers: WorkerPool
+    /// Puts in table files, one at a time. All writes wait for it, so it gives way to nobody.
+    let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
     let descriptors: Descriptors
     let clients = ClientRegistry()
     let logins = LoginGuard()

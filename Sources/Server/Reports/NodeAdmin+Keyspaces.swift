@@ -16,9 +16,6 @@ extension NodeAdmin {
             settings: QuorumReport(configuration.consistency(n: topology.n)),
             keyspaces: topology.keyspaces.all, isMoving: topology.isMoving)
         report.settingsByN = { QuorumReport(configuration.consistency(n: $0)) }
-        report.replicasNow = {
-            min(topology.tiers.counts.count(of: $0), topology.placement.replicaCount)
-        }
         return report
     }
 

@@ -1,3 +1,5 @@
+internal import Membership
+
 /// Nodes that go by the members' common clock agree on the time, whatever their own clocks say: to
 /// a second and as long as messages take.
 final class ClockChecker: Checker {
@@ -20,11 +22,20 @@ final class ClockChecker: Checker {
         }
     }
 
+    /// Of all, or of those whom some node takes for the members: who has not joined has no say.
+    private func areMostWrong(_ cluster: Cluster) -> Bool {
+        let wrong = cluster.nodes.filter { $0.skewMs.magnitude > cluster.options.driftMsMax }
+        guard !wrong.isEmpty else { return false }
+        return 2 * wrong.count >= cluster.nodes.count
+            || cluster.nodes.compactMap { $0.process?.clock.members }.contains { members in
+                members.count > 1
+                    && 2 * wrong.count { members.contains($0.number) } >= members.count
+            }
+    }
+
     private func check(_ scene: Scene) {
         let cluster = scene.cluster
-        let bound = cluster.options.driftMsMax
-        let wrong = cluster.nodes.count { $0.skewMs.magnitude > bound }
-        if 2 * wrong >= cluster.nodes.count { wereMostWrong = true }
+        wereMostWrong = wereMostWrong || areMostWrong(cluster)
         guard !wereMostWrong else { return scene.excuse(self, "most clocks were wrong") }
         // One or two may have gone by a clock that is wrong by less than the bound.
         guard cluster.options.nodes > 2 || cluster.nodes.count == cluster.options.nodes else {

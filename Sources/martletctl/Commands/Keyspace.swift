@@ -95,7 +95,7 @@ private enum KeyspaceText {
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all" : set.joined(separator: ", ") + "; the rest")
                 + " as each node is set\n"
-                + (report["moving"] == .bool(true) ? doubt(of: keyspace ?? [:]) : "") + plan(report)
+                + plan(report)
         }
     }
 
