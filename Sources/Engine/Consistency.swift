@@ -66,7 +66,7 @@ public struct Consistency: Sendable, Equatable {
     public var dw: Int { counts.dw.of(Int(n)) }
 
     /// As they were asked for.
-    var quorums: Quorums {
+    package var quorums: Quorums {
         var quorums = Quorums()
         (quorums.r, quorums.w) = (counts.r.quorum, counts.w.quorum)
         (quorums.pr, quorums.pw, quorums.dw) = (
@@ -108,12 +108,19 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// For keys that have more `replicas` than their n for now. Where reads meet writes among n,
-    /// they do so meanwhile: a number that is no majority of the replicas becomes one.
-    func meeting(among replicas: Int) -> Consistency {
+    /// they do so meanwhile: r and w are at least majorities. And at least what they were, so that
+    /// reads meet earlier writes, and writes the reads that follow an abort.
+    func meeting(among replicas: Int, _ former: Consistency?) -> Consistency {
         guard replicas > n, r + w > n else { return self }
+        func raised(_ own: Count, _ former: Count?) -> Count {
+            let majority = Count(code: Quorum.quorum.code)
+            return [majority, former ?? own].reduce(own) {
+                $1.of(replicas) > $0.of(replicas) ? $1 : $0
+            }
+        }
         var result = self
-        if 2 * counts.r.of(replicas) <= replicas { result.counts.r.replace(by: .quorum) }
-        if 2 * counts.w.of(replicas) <= replicas { result.counts.w.replace(by: .quorum) }
+        result.counts.r = raised(counts.r, former?.counts.r)
+        result.counts.w = raised(counts.w, former?.counts.w)
         return result
     }
 

@@ -19,11 +19,13 @@ public import Placement
 /// another raises the one first, and lowers the other when every node has adopted that.
 ///
 /// A keyspace's quorums hold at once, and a lesser n only when its plan is over. Numbers that are
-/// lowered along with n are majorities until then: see `Consistency.meeting(among:)`.
+/// lowered along with n wait for it: see `Consistency.meeting(among:_:)`.
 public struct ConsistencyRules: Sendable {
     /// What the node's settings say.
     private let settings: Consistency
     private let keyspaces: Keyspaces
+    /// Before a plan that changes the n of some.
+    private let formerKeyspaces: Keyspaces?
     /// Of keys whose keyspace does not say.
     private let n: Int
     private let tiers: Tiers
@@ -38,6 +40,7 @@ public struct ConsistencyRules: Sendable {
     public init(settings: Consistency, topology: Topology) {
         self.settings = settings.among(topology.n)
         keyspaces = topology.keyspaces
+        formerKeyspaces = topology.plan?.formerKeyspaces
         n = topology.n
         tiers = topology.tiers
         let table = topology.placement
@@ -59,7 +62,12 @@ public struct ConsistencyRules: Sendable {
             if bug == .ignoresKeyspaceW { quorums.w = nil }
             usual = settings.replaced(by: quorums).among(policy.n ?? n)
         }
-        if isMoving { usual = usual.meeting(among: min(tiers.counts.count(of: key), rowSize)) }
+        if isMoving {
+            let former = formerKeyspaces.map {
+                settings.replaced(by: $0.quorums(of: key) ?? Quorums())
+            }
+            usual = usual.meeting(among: min(tiers.counts.count(of: key), rowSize), former)
+        }
         return usual.replaced(by: wanted)
     }
 

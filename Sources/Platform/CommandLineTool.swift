@@ -35,7 +35,7 @@ public enum CommandLineTool {
     ) -> Never {
         Signal.ignoreBrokenPipes()
         do throws(Failure) {
-            exit(try run(Array(CommandLine.arguments.dropFirst())).rawValue)
+            exit(try run(Array(ProgramArguments.all.dropFirst())).rawValue)
         } catch {
             let (status, complaint) = outcome(of: error, in: name, help: "\(name) --help")
             write(complaint, to: .error)

@@ -23,7 +23,9 @@ public enum HugePages {
         guard let path = unsafe realpath("/proc/self/exe", nil),
             unsafe setenv(variable, all, 1) == 0, unsafe setenv(mark, "asked", 1) == 0
         else { return }
-        unsafe execv(path, CommandLine.unsafeArgv)
+        let arguments = unsafe ProgramArguments.all.map { unsafe strdup($0) } + [nil]
+        unsafe execv(path, arguments)
+        unsafe arguments.forEach { unsafe free($0) }
         unsafe free(path)
     }
 }

@@ -20,10 +20,10 @@ extension RocksDBStorage {
         guard try checkSpace() == .ample else { throw noRoom }
         let number = Self.lastDraft.add(1, ordering: .relaxed).newValue
         let path = "\(options.directory)/\(number)\(Self.draftSuffix)"
-        // One that is left goes with the next start.
         do {
             try writeTable(chunks, family, to: path)
         } catch {
+            // One that is left goes with the next start.
             try? DataDirectory.remove(path)
             throw error
         }

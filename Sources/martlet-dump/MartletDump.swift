@@ -9,7 +9,7 @@ typealias Failure = CommandLineTool.Failure
 @main struct MartletDump {
     static func main() async {
         do {
-            try await run(Array(CommandLine.arguments.dropFirst()))
+            try await run(Array(ProgramArguments.all.dropFirst()))
         } catch {
             let (status, complaint) = CommandLineTool.outcome(
                 of: error as? Failure ?? .failed("\(error)"), in: "martlet-dump",

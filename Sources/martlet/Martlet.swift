@@ -8,6 +8,6 @@ internal import Server
         Signal.ignoreBrokenPipes()
         Signal.unblockAll()
         ProcessFacts.boundFreeMemory()
-        Program.run(Array(CommandLine.arguments.dropFirst()))
+        Program.run(Array(ProgramArguments.all.dropFirst()))
     }
 }

@@ -9,7 +9,7 @@ internal import Platform
         let password = unsafe getenv("MARTLET_PASSWORD").map { unsafe String(cString: $0) }
         while true {
             let outcome = Program.run(
-                Array(CommandLine.arguments.dropFirst()), password: password)
+                Array(ProgramArguments.all.dropFirst()), password: password)
             // A terminal shows the newest, a file or a pipe all of them.
             if outcome.isWatched, isatty(STDOUT_FILENO) == 1 {
                 CommandLineTool.write("\u{1B}[H\u{1B}[2J")

@@ -80,6 +80,16 @@ extension ClusterScenarios.ReshapeScenarios {
         try wait(for: "each key to be counted once", within: .seconds(60)) {
             try cluster[1].call("DBSIZE") == .integer(count)
         }
+
+        cluster[3].kill()
+        try wait(for: "who would forget it to be told of the keys with n = 1") {
+            try cluster[0].martletctl("forget", "--plan", "4").output.contains("altogether")
+        }
+        try wait(for: "the loss to be noticed") {
+            try cluster[0].report("transfers")["nodes"]?.elements.last?["reachable"] == false
+        }
+        let refused = try cluster[0].martletctl("keyspace", "set", "register:", "n=1")
+        #expect(refused.errors.contains("node 4 cannot be reached"), "\(refused)")
     }
 
     @Test func `partitions double and n goes up and down, and no request fails`() throws {

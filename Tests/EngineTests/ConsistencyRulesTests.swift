@@ -89,8 +89,7 @@ import Testing
         #expect(try resolve("x", connection: "R ALL", command: "R DEFAULT").r == 2)
     }
 
-    @Test func `numbers that are lowered along with n are majorities until it has dropped`() throws
-    {
+    @Test func `numbers that are lowered along with n wait until it has dropped`() throws {
         var three = Self.topology
         for number in 3...4 {
             let joiner = MemberDescription(
@@ -115,6 +114,11 @@ import Testing
         // Nothing is promised by these.
         #expect(try numbers(n: 2) == [1, 1])
         #expect(try numbers(n: 3) == [1, 1])
+        for (before, expected) in [("R 3 W 1", [3, 2]), ("R 1 W ALL", [2, 3])] {
+            three = try three.applying(
+                .setKeyspace(prefix: [1], try wanted(before).quorums), clusterIsEmpty: false)
+            #expect(try numbers(n: 1) == expected)
+        }
     }
 
     @Test func `whether it depends on the key is known in advance`() throws {

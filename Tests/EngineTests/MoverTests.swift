@@ -56,6 +56,19 @@ import Testing
         #expect(total(\.keysRepaired) == 0)
     }
 
+    @Test func `a node gets nothing to serve while its clock is wrong`() throws {
+        cluster[4].skewMs = 7_200_000
+        cluster.wait(ms: 3000)
+        cluster.governance.propose(.replicate(n: 4), at: 1)
+        cluster.wait(ms: 10_000)
+        let transfers = try #require(cluster[1].process?.control.topology?.transfers)
+        let own = transfers.filter { $0.newcomer == cluster[4].number }
+        #expect(!own.isEmpty && own.allSatisfy { $0.stage == .seeding })
+        cluster[4].skewMs = 0
+        try carryOut(.replicate(n: 4))
+        #expect(copies("") == [4])
+    }
+
     @Test func `a greater n copies the keys of that keyspace only`() throws {
         try setFew(n: 4)
         #expect(copies("few:") == [4] && copies("usual:") == [3])

@@ -12,6 +12,8 @@ import Testing
     private struct Look {
         var nodes = 3
         var keys = 100
+        /// The greatest n of any keyspace.
+        var nMax = 3
         var epoch = 1
         var leaving: Int?
         /// Commands and processor seconds so far, of each.
@@ -28,7 +30,7 @@ import Testing
             """
         }
         let status = """
-            {"cluster":{"id":"c","epoch":\(look.epoch),"n":3,"moving":false},\
+            {"cluster":{"id":"c","epoch":\(look.epoch),"n":3,"n_max":\(look.nMax),"moving":false},\
             "consensus":{"leader":1},"members":[\(members.joined(separator: ","))]}
             """
         let samples = [
@@ -137,6 +139,13 @@ import Testing
         #expect(result.requests.contains { $0.hasSuffix(#"{"nodes":[4]}"#) })
         #expect(program.calls == "remove x:4 id-4\n")
         #expect(result.reports.suffix(4).map(\.kind) == [.remove, .wait, .retire, .wait])
+    }
+
+    @Test(arguments: [3, 4])
+    func `no member goes that a keyspace needs for its n`(nMax: Int) throws {
+        let looks = (0..<16).map { Look(nodes: 4, keys: 10, nMax: nMax, work: $0) }
+        let result = try run(looks, "--nodes", "3-4", "--keys", "500", "--dry-run")
+        #expect(result.reports.contains { $0.kind == .remove } == (nMax == 3))
     }
 
     @Test func `a member that an admin has leave is cleaned up after, three times at most`() throws

@@ -63,7 +63,8 @@ import Testing
         #expect(result.request.hasSuffix("\r\n\r\n" + #"{"r":"1","w":"One"}"#))
         #expect(
             result.outcome.output
-                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0; the rest as each node is set\n")
+                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0, n = 2; the rest as each node is set\n"
+        )
         let bare = run(
             "set", "x", "r=default",
             reply: #"{"keyspaces":[{"prefix":"x","r":null,"w":null,"pr":null}]}"#)

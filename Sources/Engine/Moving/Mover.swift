@@ -49,7 +49,8 @@ struct Mover: Sendable {
             guard transfer.verifier == scope.routing.node, scope.isOfThisShard(transfer.partition)
             else { return false }
             return switch transfer.stage {
-            case .seeding: seeds.isDurable(transfer.partition, scope)
+            // With a wrong clock it would refuse to serve what others give up for it.
+            case .seeding: scope.dots.isClockSound && seeds.isDurable(transfer.partition, scope)
             case .dropping: shedding.isDone(transfer.partition, objects.trees, scope)
             case .announced, .filling, .serving, .withdrawn: false
             }

@@ -38,8 +38,24 @@ extension NodeAdmin {
 
     /// Returns what this node serves by once the change is made. Other nodes follow by themselves.
     private func change(_ change: TopologyChange) throws(AdminError) -> KeyspaceReport {
-        if let refusal = topology.refusal(ofShape: change) { throw .refused(refusal.description) }
+        try checkShape(change)
         try decide(change)
         return report
+    }
+
+    /// Refuses another number of partitions or replicas that cannot be, or not now.
+    func checkShape(_ change: TopologyChange) throws(AdminError) {
+        let state = services.reachability.current
+        if let refusal = state.topology.refusal(ofShape: change) {
+            throw .refused(refusal.description)
+        }
+        let reachable = state.reachable
+        let away = state.topology.members.map(\.number).first {
+            $0 != number && !reachable.contains($0) && state.topology.standing(of: $0) != .lost
+        }
+        guard let away, state.topology.needsEveryMember(for: change) else { return }
+        throw .refused(
+            "node \(away) cannot be reached, and requests would fail while n goes to or from 2 or "
+                + "1: start it first, or if it is lost, 'martletctl forget \(away)'")
     }
 }

@@ -122,9 +122,7 @@ extension NodeAdmin {
     func replicate(_ n: Int) throws(AdminError) -> TransferReport { try reshape(.replicate(n: n)) }
 
     private func reshape(_ change: TopologyChange) throws(AdminError) -> TransferReport {
-        if let refusal = services.reachability.current.topology.refusal(ofShape: change) {
-            throw .refused(refusal.description)
-        }
+        try checkShape(change)
         try decide(change)
         return try transfers()
     }

@@ -19,14 +19,12 @@ final class FakeClock {
         try text.write(toFile: file, atomically: true, encoding: .utf8)
     }
 
-    /// Words to start a program with. The second `env` is the first program that the library is
-    /// loaded into: a Swift program in its place loses its arguments.
+    /// Words to start a program with.
     var launcher: [String] {
         [
             "/usr/bin/env", "LD_PRELOAD=\(Self.library)", "FAKETIME_TIMESTAMP_FILE=\(file)",
             // A wrong clock changes no file's times: by these a node knows its own directory.
             "NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_CACHE_DURATION=1",
-            "/usr/bin/env",
         ]
     }
 }
