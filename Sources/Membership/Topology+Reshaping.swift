@@ -20,17 +20,6 @@ extension Topology {
         }
     }
 
-    /// Whether some keys get another n, and have two replicas on the way or at an end of it. A
-    /// majority of those is both, and who takes part in the move stands in for neither.
-    public func needsEveryMember(for change: TopologyChange) -> Bool {
-        var next = self
-        if case .replicate(let n) = change { next.n = n }
-        next.keyspaces = keyspaces(after: change)
-        return ([[]] + keyspaces.prefixes + next.keyspaces.prefixes).contains {
-            n(of: $0) != next.n(of: $0) && min(n(of: $0), next.n(of: $0)) <= 2
-        }
-    }
-
     mutating func split(into count: Int) throws(TopologyRefusal) {
         guard Partitioning.isValid(count: count), count >= partitioning.count else {
             throw .shapeInvalid(
@@ -76,5 +65,19 @@ extension Topology {
         throw .shapeInvalid(
             "\(replicas) replicas take as many members, and \(capacities.count) are there to "
                 + "stay: let more nodes join first")
+    }
+}
+
+extension TopologyChange {
+    /// Whether some keys get another n, and have two replicas on the way or at an end of it. A
+    /// majority of those is both, and who takes part in the move stands in for neither.
+    public func needsEveryMember(of topology: Topology) -> Bool {
+        var next = topology
+        if case .replicate(let n) = self { next.n = n }
+        next.keyspaces = topology.keyspaces(after: self)
+        return ([[]] + topology.keyspaces.prefixes + next.keyspaces.prefixes).contains {
+            let (before, after) = (topology.n(of: $0), next.n(of: $0))
+            return before != after && min(before, after) <= 2
+        }
     }
 }

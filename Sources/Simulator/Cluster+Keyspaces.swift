@@ -17,28 +17,29 @@ extension Cluster {
             .max { $0.prefix.count < $1.prefix.count }
         var consistency = options.consistency.replaced(by: keyspace?.quorums ?? Quorums())
             .among(keyspace?.n ?? n)
-        if let topology, consistency.r + consistency.w > keyspace?.n ?? n {
-            consistency = consistency.replaced(by: heldBack(consistency, of: key, topology))
-        }
-        consistency = consistency.replaced(by: wanted.quorums)
+        let held = topology.map { consistency.heldBack(of: key, $0, options.consistency) }
+        consistency = consistency.replaced(by: held ?? Quorums()).replaced(by: wanted.quorums)
         if let timeoutMs = wanted.timeoutMs { consistency.timeoutMs = UInt32(timeoutMs) }
         return (consistency, keyspace != nil, topology?.epoch ?? .max)
     }
+}
 
+extension Consistency {
     /// What holds instead of lesser numbers while the key has more replicas than its n.
-    private func heldBack(_ asked: Consistency, of key: ObjectKey, _ topology: Topology) -> Quorums
+    fileprivate func heldBack(of key: ObjectKey, _ topology: Topology, _ settings: Self) -> Quorums
     {
         let stored = min(
             topology.tiers.counts.count(of: key.bytes), topology.placement.replicaCount)
         var held = Quorums()
-        guard topology.isMoving, stored > topology.n(of: key.bytes) else { return held }
-        var least = asked.among(stored)
+        let wanted = topology.n(of: key.bytes)
+        guard topology.isMoving, stored > wanted, r + w > wanted else { return held }
+        var least = among(stored)
         if least.r <= stored / 2 { held.r = .quorum }
         if least.w <= stored / 2 { held.w = .quorum }
         guard let keyspaces = topology.plan?.formerKeyspaces else { return held }
         least = least.replaced(by: held)
         let said = keyspaces.quorums(of: key.bytes) ?? Quorums()
-        let former = options.consistency.replaced(by: said).among(stored)
+        let former = settings.replaced(by: said).among(stored)
         if former.r > least.r { held.r = former.quorums.r }
         if former.w > least.w { held.w = former.quorums.w }
         return held

@@ -53,7 +53,7 @@ extension NodeAdmin {
         let away = state.topology.members.map(\.number).first {
             $0 != number && !reachable.contains($0) && state.topology.standing(of: $0) != .lost
         }
-        guard let away, state.topology.needsEveryMember(for: change) else { return }
+        guard let away, change.needsEveryMember(of: state.topology) else { return }
         throw .refused(
             "node \(away) cannot be reached, and requests would fail while n goes to or from 2 or "
                 + "1: start it first, or if it is lost, 'martletctl forget \(away)'")
