@@ -47,6 +47,16 @@ import Testing
         }
     }
 
+    @Test(arguments: ["APPEND k 2", "SETRANGE k 1 2", "INCR k", "SET k 2 KEEPTTL"])
+    func `a change does not save a key from its deadline`(change: String) {
+        var history = PlainHistory()
+        history.add("SET k 1 PX 50", .line("OK"), 0...5)
+        history.add(change, change.hasSuffix("TTL") ? .line("OK") : .integer(2), 10...15)
+        #expect(kind(history, shown: 0) == nil)
+        history.add("SET k 3", .line("OK"), 20...25)
+        #expect(kind(history, shown: 0) == .lost)
+    }
+
     @Test func `a scan of too few replicas may miss what others have`() {
         var history = PlainHistory()
         history.numbers = CommandRecord.Numbers(n: 3, r: 2, w: 2)

@@ -67,8 +67,10 @@ public struct ScanJudge {
                 && act.record.w + scan.replicas > act.record.numbers.n
         }
         let removers = acts.filter { mayRemove($0) }
+        // A change keeps the deadline that it finds: that may come at any time after it.
+        let mayHaveDeadline = acts.contains { $0.deadline(rules) != nil }
         let isThere = known.contains { maker in
-            maker.mayMake && !mayRemove(maker)
+            maker.mayMake && !mayRemove(maker) && (maker.setsForEver || !mayHaveDeadline)
                 && removers.allSatisfy { $0.record.endNs < maker.record.calledNs }
         }
         if isThere { return .there }
@@ -90,6 +92,11 @@ extension Act {
         case .set, .append, .overwrite, .setBit, .bitField, .add, .addDecimal: mayHaveWritten
         default: false
         }
+    }
+
+    /// Whether what it writes has no deadline, whatever was there.
+    fileprivate var setsForEver: Bool {
+        if case .set(_, _, .remove, _) = command { true } else { false }
     }
 
     fileprivate var removes: Bool {
