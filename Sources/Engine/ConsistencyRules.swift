@@ -62,7 +62,7 @@ public struct ConsistencyRules: Sendable {
             if bug == .ignoresKeyspaceW { quorums.w = nil }
             usual = settings.replaced(by: quorums).among(policy.n ?? n)
         }
-        if isMoving {
+        if isMoving, bug != .lowersQuorumsEarly {
             let former = formerKeyspaces.map {
                 settings.replaced(by: $0.quorums(of: key) ?? Quorums())
             }

@@ -232,6 +232,8 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case shedsNothing
     /// Stores change only the trees of all keys, and not those of keyspaces with more replicas.
     case sharesMissStores
+    /// Quorums that are lowered along with n hold at once, among replicas that are still many.
+    case lowersQuorumsEarly
 }
 
 /// What some of them do to the outcome of a rule. The rules stand where they are used.

@@ -21,6 +21,8 @@ struct KeyspacePlan {
     private let replicas: Int
     /// The n that keyspaces may have; nil where all have the cluster's.
     private(set) var replicaRange: ClosedRange<Int>?
+    /// Whether each n comes with an r and a w that are just enough for reads to meet writes.
+    private var isTight = false
     private var random: SeededRandom
 
     init(seed: UInt64, replicas: Int) {
@@ -37,8 +39,9 @@ struct KeyspacePlan {
     }
 
     /// Changes give keyspaces an n of their own, and are frequent enough for that.
-    mutating func allowReplicas(_ range: ClosedRange<Int>) {
+    mutating func allowReplicas(_ range: ClosedRange<Int>, isTight: Bool) {
         replicaRange = range
+        self.isTight = isTight
         changeOneIn = [15, 40].randomElement(using: &random) ?? 0
     }
 
@@ -56,7 +59,10 @@ struct KeyspacePlan {
         let prefix = drawPrefix()
         guard !random.oneIn(4) else { return .unsetKeyspace(prefix: prefix) }
         guard let replicaRange else { return .setKeyspace(prefix: prefix, drawQuorums()) }
-        let n = Keyspace.Replicas.number(Int.random(in: replicaRange, using: &random))
+        let count = Int.random(in: replicaRange, using: &random)
+        let n = Keyspace.Replicas.number(count)
+        // For all keys of a kind: some are then likely to be in use while their n changes.
+        if isTight { return .setKeyspace(prefix: [prefix[0]], drawTightQuorums(count), n: n) }
         let quorums = random.oneIn(4) ? drawQuorums() : Quorums()
         return .setKeyspace(prefix: prefix, quorums, n: random.oneIn(8) ? .default : n)
     }
@@ -68,6 +74,13 @@ struct KeyspacePlan {
 
     private mutating func drawPrefix() -> [UInt8] {
         Array((Self.prefixes.randomElement(using: &random) ?? "").utf8)
+    }
+
+    private mutating func drawTightQuorums(_ n: Int) -> Quorums {
+        let r = Int.random(in: 1...n, using: &random)
+        var quorums = Quorums()
+        (quorums.r, quorums.w) = (.number(r), .number(n + 1 - r))
+        return quorums
     }
 
     private mutating func drawQuorums() -> Quorums {

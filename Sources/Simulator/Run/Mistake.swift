@@ -52,6 +52,8 @@ enum Mistake: Sendable {
         static let noSeeds = Needs(rawValue: 2048)
         /// Keyspaces with an n of their own.
         static let tiers = Needs(rawValue: 4096)
+        /// Admins who give them an r and a w that are just enough for that n.
+        static let tightQuorums = Needs(rawValue: 8192)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -78,6 +80,7 @@ enum Mistake: Sendable {
         case .seedsWithoutTree: .seeds
         case .purgesWhileSeeding: [.seeds, .purges]
         case .shedsNothing, .sharesMissStores: .tiers
+        case .lowersQuorumsEarly: [.quorums, .tiers, .tightQuorums]
         case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
         case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:

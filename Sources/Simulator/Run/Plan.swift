@@ -125,7 +125,9 @@ struct Plan {
         guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
         // Not down to one where the only copy may be one that a disk has damaged.
         let least = losesDisks || apart.oneIn(2) ? 2 : 1
-        keyspaces.allowReplicas(least...max(least, min(options.nodes, options.n + 2)))
+        keyspaces.allowReplicas(
+            least...max(least, min(options.nodes, options.n + 2)),
+            isTight: needs.contains(.tightQuorums) || needs.isEmpty && seed % 3 == 0)
         hasSecondPart = false
     }
 

@@ -81,7 +81,7 @@ public struct PlantedBug: Sendable {
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
             .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing,
-            .sharesMissStores:
+            .sharesMissStores, .lowersQuorumsEarly:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -218,6 +218,7 @@ public struct PlantedBug: Sendable {
         case .seedsWithoutTree: ("what is copied in bulk is in no tree", 100)
         case .shedsNothing: ("a replica keeps keys that have fewer replicas by now", 100)
         case .sharesMissStores: ("stores miss the trees of keys with more replicas", 100)
+        case .lowersQuorumsEarly: ("r and w drop before the n that they are meant for has", 1000)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }
