@@ -6,7 +6,8 @@ import Testing
     @Test(arguments: [
         "reusesDot", "lastWriterWins", "overwritesInsteadOfMerging", "answersBeforeQuorum",
         "countsFallbacksForPw", "tombstoneDropsContext", "putIgnoresContext", "ignoresLogAge",
-        "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate",
+        "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
+        "lowersQuorumsEarly",
     ])
     func `a deliberate bug is found`(name: String) throws {
         let bug = try #require(PlantedBug.all.first { $0.name == name })

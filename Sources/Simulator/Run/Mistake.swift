@@ -54,6 +54,8 @@ enum Mistake: Sendable {
         static let tiers = Needs(rawValue: 4096)
         /// Admins who give them an r and a w that are just enough for that n.
         static let tightQuorums = Needs(rawValue: 8192)
+        /// No other replica that has synced what one has shown too early.
+        static let oneReplica = Needs(rawValue: 16_384)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -65,7 +67,8 @@ enum Mistake: Sendable {
     var needs: Needs {
         guard let bug = ofShards else { return [] }
         return switch bug {
-        case .repliesBeforeSync, .checksBeforeSync: [.quorums, .durability]
+        case .checksBeforeSync: [.quorums, .durability]
+        case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability
         case .takesCutForForgotten: .fullContexts
         case .finerTreesMissStores: .finerTrees
@@ -102,7 +105,7 @@ enum Mistake: Sendable {
         case .ignoresSeenStamps: [.clockSkew]
         case .mergesThePast: [.diskPutBack]
         case .purgesBeforeHints, .purgesByMajority: [.isolation]
-        case .checksBeforeSync: [.blackoutAfterRead]
+        case .repliesBeforeSync, .checksBeforeSync: [.blackoutAfterRead]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
         case .standInGoesOn: [.isolation]
         case .skipsDrain: [.loss]
@@ -128,6 +131,7 @@ extension Cluster.Options {
             nodes = max(3, nodes)
             n = max(3, n)
         }
+        if needs.contains(.oneReplica) { n = 1 }
         comparesTrees = !needs.contains(.noTrees)
         if needs.contains(.durability) { acknowledgesDurable = true }
         if needs.contains(.fullContexts) { contextActorsMax = 5 }

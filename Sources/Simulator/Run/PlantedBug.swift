@@ -74,7 +74,7 @@ public struct PlantedBug: Sendable {
             .actsInContests, .ignoresUncovered, .readsShowUnderWay, .overtakesInTurns,
             .loadsChangeOrder:
             [.pipelines]
-        case .flushKeepsMemory, .checksBeforeSync, .treesOutliveFlush:
+        case .flushKeepsMemory, .repliesBeforeSync, .checksBeforeSync, .treesOutliveFlush:
             [.flushes]
         case .standInGoesOn, .standInReusesActors: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
