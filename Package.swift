@@ -178,8 +178,8 @@ let package = Package(
         tests(
             "EngineTests",
             [
-                "AntiEntropy", "Causality", "Commands", "Engine", "Essentials", "Membership",
-                "Objects",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "Engine", "Essentials",
+                "Membership", "Objects",
                 "PeerProtocol", "Placement", "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),

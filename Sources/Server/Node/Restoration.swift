@@ -1,3 +1,4 @@
+internal import Engine
 internal import Essentials
 internal import Logging
 internal import Membership

@@ -2,14 +2,14 @@ internal import Consensus
 internal import Essentials
 internal import Membership
 internal import Objects
-internal import Records
+public import Records
 
 /// Puts together two records of one key of which nobody knows which is the newer: they come from
 /// tables whose order is lost.
-enum Salvage {
+public enum Salvage {
     /// - Parameter own: what was found so far.
     /// - Returns: what to store; nil: nothing, or what is there already.
-    static func merge(
+    public static func merge(
         _ family: Family, _ key: [UInt8], _ own: [UInt8]?, _ found: [UInt8]
     ) -> [UInt8]? {
         switch family {
