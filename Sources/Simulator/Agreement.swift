@@ -11,13 +11,12 @@ struct Agreement {
     enum Promise: Int, CaseIterable {
         case electionSafety, logMatching, leaderCompleteness, stateMachineSafety
 
-        /// In the summary, and beside what is found.
-        var name: String {
+        var rule: Rule {
             switch self {
-            case .electionSafety: "election safety"
-            case .logMatching: "log matching"
-            case .leaderCompleteness: "leader completeness"
-            case .stateMachineSafety: "state machine safety"
+            case .electionSafety: .electionSafety
+            case .logMatching: .logMatching
+            case .leaderCompleteness: .leaderCompleteness
+            case .stateMachineSafety: .stateMachineSafety
             }
         }
     }

@@ -115,6 +115,7 @@ struct BugHunt: Sendable {
                     JSON.Member("bug", .string(bug.name)),
                     JSON.Member("summary", .string(bug.summary)),
                     JSON.Member("seedsMax", .integer(bug.seedsMax)),
+                    JSON.Member("checkers", .array(bug.checkers.map { .string($0) })),
                 ]
                 if case .caught(let caught) = outcome {
                     members += [

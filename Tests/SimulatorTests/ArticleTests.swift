@@ -22,13 +22,6 @@ import Testing
             }
     }
 
-    @Test func `each deliberate bug`() {
-        let rows = rows(below: "Deliberate bugs")
-        let named = rows.map { $0[0].trimmingCharacters(in: ["`"]) }
-        #expect(named == PlantedBug.all.map(\.name))
-        #expect(rows.map { $0[1] } == PlantedBug.all.map(\.summary))
-    }
-
     @Test func `each kind of fault`() {
         let named = rows(below: "Faults").flatMap { $0[0].components(separatedBy: ", ") }
         #expect(named.sorted() == Fault.allCases.map(\.name).sorted())

@@ -1,5 +1,6 @@
-import Simulator
 import Testing
+
+@testable import Simulator
 
 /// The checkers find mistakes: those that need few seeds. `martlet-sim --bugs` hunts for all.
 @Suite struct PlantedBugTests {
@@ -11,12 +12,22 @@ import Testing
     ])
     func `a deliberate bug is found`(name: String) throws {
         let bug = try #require(PlantedBug.all.first { $0.name == name })
-        #expect(try bug.hunt(firstSeed: 1) != nil)
+        let caught = try #require(try bug.hunt(firstSeed: 1))
+        #expect(bug.checkers.contains(caught.finding.checker))
+    }
+
+    @Test func `a finding of an unrelated checker does not count`() throws {
+        let bug = try #require(PlantedBug.all.first { $0.name == "reusesDot" })
+        let unrelated = Finding(checker: Rule.movesEnd.rawValue, text: "", timeMs: 1)
+        let related = Finding(checker: Rule.noDotTwice.rawValue, text: "", timeMs: 2)
+        #expect(bug.firstCounted(among: [unrelated]) == nil)
+        #expect(bug.firstCounted(among: [unrelated, related]) == related)
     }
 
     @Test func `every deliberate bug says what it does and how far to search`() {
         #expect(PlantedBug.all.count >= 60)
         #expect(Set(PlantedBug.all.map(\.name)).count == PlantedBug.all.count)
         #expect(PlantedBug.all.allSatisfy { !$0.summary.isEmpty && $0.seedsMax > 0 })
+        #expect(PlantedBug.all.filter(\.checkers.isEmpty).map(\.name) == [])
     }
 }

@@ -12,7 +12,7 @@ internal import Records
 ///
 /// It looks at the disks at the very moment of the answer.
 final class AcknowledgementChecker: Checker {
-    let name = "acknowledgements"
+    let rule = Rule.acknowledgements
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -2,7 +2,7 @@ internal import Engine
 
 /// Every queue stays within its bound, and nothing is left in any of them in the end.
 final class BoundChecker: Checker {
-    let name = "queues bounded"
+    let rule = Rule.queuesBounded
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -6,7 +6,7 @@ internal import Records
 /// Causally later values win, and only they do: no replica ever stores a value beside one that has
 /// seen it; and in the end every value that is gone was seen by a write that is known.
 final class CausalityChecker: Checker {
-    let name = "later wins"
+    let rule = Rule.laterWins
     private(set) var cases = 0
     /// Pairs are compared among the first so many siblings.
     private static let siblingsMax = 16

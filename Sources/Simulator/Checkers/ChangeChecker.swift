@@ -6,7 +6,7 @@ internal import Placement
 /// has to be refused: partitions do not move while they hold data, and nobody takes the place of a
 /// member without its disk.
 final class ChangeChecker: Checker {
-    let name = "changes as answered"
+    let rule = Rule.changesAsAnswered
     private(set) var cases = 0
     /// Looked up and never iterated.
     private var proposed: [ProposalID: (change: TopologyChange, mayBeMade: Bool)] = [:]

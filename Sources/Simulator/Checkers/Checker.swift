@@ -6,12 +6,16 @@ internal import Records
 /// A checker only looks. It counts how often it saw what its rule is about: a rule that was never
 /// put to the test has not been kept.
 protocol Checker: AnyObject {
-    /// In the summary, and beside what it finds.
-    var name: String { get }
+    var rule: Rule { get }
     /// How often the rule could have been broken.
     var cases: Int { get }
 
     func observe(_ observation: Observation, in scene: Scene)
+}
+
+extension Checker {
+    /// In the summary, and beside what it finds.
+    var name: String { rule.rawValue }
 }
 
 /// A broken rule.
@@ -51,13 +55,13 @@ final class Scene {
     init(_ cluster: Cluster) { self.cluster = cluster }
 
     func fail(_ checker: any Checker, _ text: @autoclosure () -> String) {
-        fail(checker.name, text())
+        fail(checker.rule, text())
     }
 
-    func fail(_ name: String, _ text: String) {
+    func fail(_ rule: Rule, _ text: String) {
         guard findings.count < Self.findingsMax else { return }
         let timeMs = cluster.timeNs / 1_000_000
-        findings.append(Finding(checker: name, text: text, timeMs: timeMs))
+        findings.append(Finding(checker: rule.rawValue, text: text, timeMs: timeMs))
     }
 
     func isSpoilt(_ key: [UInt8]) -> Bool { spoilt.contains(key) }

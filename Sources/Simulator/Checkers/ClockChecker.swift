@@ -3,7 +3,7 @@ internal import Membership
 /// Nodes that go by the members' common clock agree on the time, whatever their own clocks say: to
 /// a second and as long as messages take.
 final class ClockChecker: Checker {
-    let name = "clocks agree"
+    let rule = Rule.clocksAgree
     private(set) var cases = 0
     private static let differenceMsMax: Int64 = 1000
     /// Who has stood still has taken in what was said before that as if it were new, until it has

@@ -7,7 +7,7 @@ internal import Records
 /// A context speaks of no more actors than its bound, or than have values that live; and a client's
 /// holds no more dots beyond gaps than values it may yet have to replace.
 final class ContextChecker: Checker {
-    let name = "contexts bounded"
+    let rule = Rule.contextsBounded
     private(set) var cases = 0
     /// Left out in a server's tokens are those beyond 32, but for dots of siblings.
     private static let tokenExceptionsMax = 32 + 128

@@ -8,7 +8,7 @@ internal import Records
 /// After healing, all replicas of a key hold the same bytes, in memory as on disk, and all replicas
 /// of a partition come to the same digest of it.
 final class ConvergenceChecker: Checker {
-    let name = "replicas equal"
+    let rule = Rule.replicasEqual
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -3,7 +3,7 @@ internal import Records
 
 /// Where all is well and nobody writes, DBSIZE is the number of keys that have a value.
 final class CountChecker: Checker {
-    let name = "keys counted"
+    let rule = Rule.keysCounted
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -5,7 +5,7 @@ internal import Records
 /// A counter is exactly the sum of the increments that were acknowledged, and of some of those
 /// whose outcome is unknown: none is lost and none counts twice.
 final class CounterChecker: Checker {
-    let name = "counters exact"
+    let rule = Rule.countersExact
     private(set) var cases = 0
     /// With more unknown increments than this, any sum within their range passes.
     private static let unknownMax = 16

@@ -8,7 +8,7 @@ internal import Objects
 /// The only excuse is damage: as many disks have lost it as the client had asked for, and not one
 /// fewer.
 final class DurabilityChecker: Checker {
-    let name = "nothing lost"
+    let rule = Rule.nothingLost
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

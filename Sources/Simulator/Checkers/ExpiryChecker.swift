@@ -4,7 +4,7 @@ internal import RESP
 /// What was written with a deadline is not read after it, whatever the clocks say, unless another
 /// write to the key may live longer.
 final class ExpiryChecker: Checker {
-    let name = "expired stays gone"
+    let rule = Rule.expiredStaysGone
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -9,7 +9,7 @@ internal import Records
 /// disagree about who has what, or about what was flushed. Nor does a request go on with a replica
 /// set from before. But who is behind only for other partitions is served.
 final class FenceChecker: Checker {
-    let name = "fences hold"
+    let rule = Rule.fencesHold
     private(set) var cases = 0
     /// By epoch. Looked up and never iterated.
     private var topologies: [UInt64: Topology] = [:]

@@ -9,7 +9,7 @@ internal import Records
 /// hints; what is acknowledged to clients who asked after the last one is there in the end. A node
 /// that was away for a flush drops its data before it serves again.
 final class FlushChecker: Checker {
-    let name = "flushed stays gone"
+    let rule = Rule.flushedStaysGone
     private(set) var cases = 0
 
     /// A flush that admins were told of.

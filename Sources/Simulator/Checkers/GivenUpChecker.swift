@@ -8,7 +8,7 @@ internal import Essentials
 /// was made, and by whom. A write may reach replicas long after its client was told that nobody had
 /// answered; but its dot must be from before.
 final class GivenUpChecker: Checker {
-    let name = "begun once, in time"
+    let rule = Rule.begunOnceInTime
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

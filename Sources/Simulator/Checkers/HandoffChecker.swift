@@ -6,7 +6,7 @@ internal import Objects
 /// replicas of a key know of each acknowledged write whose coordinator cannot have forgotten who
 /// missed it.
 final class HandoffChecker: Checker {
-    let name = "hints delivered"
+    let rule = Rule.hintsDelivered
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

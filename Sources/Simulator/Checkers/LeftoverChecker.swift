@@ -5,7 +5,7 @@ internal import Records
 
 /// Who has given keys up keeps none of them: they would come back one day.
 final class LeftoverChecker: Checker {
-    let name = "given up is gone"
+    let rule = Rule.givenUpIsGone
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

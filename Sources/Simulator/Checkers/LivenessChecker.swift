@@ -3,7 +3,7 @@ internal import Engine
 /// Everybody is answered: within the request's time while faults last, unless the node ends or
 /// stands still; and once everything is healed, the cluster comes to rest within a bound.
 final class LivenessChecker: Checker {
-    let name = "everybody answered"
+    let rule = Rule.everybodyAnswered
     private(set) var cases = 0
     /// Past the time that a request may take: for the disk to take the answer's store.
     private static let graceNs: UInt64 = 2_000_000_000

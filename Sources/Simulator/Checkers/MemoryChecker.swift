@@ -3,7 +3,7 @@ internal import Membership
 /// A node takes itself for one that has forgotten dots only where its disk has lost something: for
 /// each time all its keys go on under new actors.
 final class MemoryChecker: Checker {
-    let name = "doubts have reasons"
+    let rule = Rule.doubtsHaveReasons
     private(set) var cases = 0
     /// Doubts that flushes have still to bring about: one for each shard. By node; looked up and
     /// never iterated.

@@ -8,7 +8,7 @@ internal import Records
 /// began (pr + pw > n), and everything that an earlier quorum read has shown, since that repairs
 /// before it answers.
 final class MonotonicReadChecker: Checker {
-    let name = "monotonic reads"
+    let rule = Rule.monotonicReads
     private(set) var cases = 0
 
     /// What must be seen of one key, by how many primaries are known to hold it.

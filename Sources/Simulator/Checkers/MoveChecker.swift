@@ -11,7 +11,7 @@ internal import Records
 ///
 /// It looks when the first node hears of a step: a client would need much luck to notice either.
 final class MoveChecker: Checker {
-    let name = "stages wait"
+    let rule = Rule.stagesWait
     private(set) var cases = 0
 
     private struct Write {

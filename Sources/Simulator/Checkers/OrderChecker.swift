@@ -11,7 +11,7 @@ internal import Records
 ///
 /// A key whose client was not told what became of a command is judged no more.
 final class OrderChecker: Checker {
-    let name = "in their order"
+    let rule = Rule.inTheirOrder
     private(set) var cases = 0
 
     private struct State {

@@ -7,7 +7,7 @@ internal import Records
 /// What clients see of plain commands is what the guarantees promise: see `PlainJudge`, which knows
 /// nothing of the engine.
 final class PlainChecker: Checker {
-    let name = "plain commands"
+    let rule = Rule.plainCommands
     private(set) var cases = 0
     /// Keys of the first part.
     private var keysJudged = 0

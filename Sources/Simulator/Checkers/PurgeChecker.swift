@@ -8,7 +8,7 @@ internal import Records
 /// What tombstones stood for does not return once they are purged, whoever has been away, and
 /// whatever was on its way.
 final class PurgeChecker: Checker {
-    let name = "purged stays gone"
+    let rule = Rule.purgedStaysGone
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

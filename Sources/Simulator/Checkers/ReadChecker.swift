@@ -8,7 +8,7 @@ internal import Records
 /// Every value that a client reads was written to that key by somebody, before; a DGET's values
 /// are exactly those that its context knows of and that nothing in the context replaces.
 final class ReadChecker: Checker {
-    let name = "reads explained"
+    let rule = Rule.readsExplained
     private(set) var cases = 0
     /// How far back replaced values are looked for.
     private static let writesMax = 32

@@ -4,7 +4,7 @@ internal import RESP
 /// Who is refused for want of replicas is told of a number that the request runs under, and of
 /// fewer than that: nobody is refused for what a policy of other keys asks for.
 final class RefusalChecker: Checker {
-    let name = "refusals as asked"
+    let rule = Rule.refusalsAsAsked
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

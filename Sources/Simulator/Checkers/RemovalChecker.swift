@@ -7,7 +7,7 @@ internal import Records
 /// What is removed does not return: a replica's context only grows, and what the context covers
 /// does not come back; what an acknowledged DPUT or DDEL had seen is gone in the end.
 final class RemovalChecker: Checker {
-    let name = "removed stays removed"
+    let rule = Rule.removedStaysRemoved
     private(set) var cases = 0
     private struct Copy: Hashable {
         var node: Int

@@ -7,7 +7,7 @@ internal import Records
 /// Replicas that hold the same of a partition have the same root, by whichever way it has come to
 /// each, and whoever has dropped a payload at its deadline already.
 final class RootChecker: Checker {
-    let name = "equal roots"
+    let rule = Rule.equalRoots
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -5,7 +5,7 @@ internal import Records
 /// A scan shows each key that was there before it and stays, once, and none that was removed: see
 /// `ScanJudge`.
 final class ScanChecker: Checker {
-    let name = "scans whole"
+    let rule = Rule.scansWhole
     private(set) var cases = 0
     private var scans: [ScanRecord] = []
 

@@ -6,7 +6,7 @@ internal import Records
 
 /// What a node writes is stamped later than all that it holds of the key or has held in this life.
 final class StampChecker: Checker {
-    let name = "stamps grow"
+    let rule = Rule.stampsGrow
     private(set) var cases = 0
 
     private struct Holding: Hashable {

@@ -5,7 +5,7 @@ internal import RESP
 /// While none of a key's primaries runs nobody says that the key is absent: hints may tell of what
 /// was written, and that it was removed, and else there is nobody who knows.
 final class StandInChecker: Checker {
-    let name = "nobody guesses"
+    let rule = Rule.nobodyGuesses
     private(set) var cases = 0
     /// When each node last ended. Looked up and never iterated.
     private var endsNs: [Int: UInt64] = [:]

@@ -4,7 +4,7 @@ internal import Membership
 /// Two admins never make two topologies: what nodes serve by in one epoch is the same for all, and
 /// after healing all serve by the same epoch.
 final class TopologyChecker: Checker {
-    let name = "one topology an epoch"
+    let rule = Rule.oneTopologyAnEpoch
     private(set) var cases = 0
     /// Looked up and never iterated.
     private var known: [UInt64: Topology] = [:]

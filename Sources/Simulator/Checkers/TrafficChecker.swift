@@ -3,7 +3,7 @@ internal import Records
 /// What comparing sends is bounded by what differs: once all is well, no replica is sent a record
 /// that it has long had, and none the same record again and again.
 final class TrafficChecker: Checker {
-    let name = "repairs bounded"
+    let rule = Rule.repairsBounded
     private(set) var cases = 0
 
     private struct Delivery: Hashable {

@@ -7,7 +7,7 @@ internal import Records
 
 /// What a start finds as its trees is what the disk holds, whatever the last run has ended by.
 final class TreeChecker: Checker {
-    let name = "trees are the data's"
+    let rule = Rule.treesMatchData
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -6,7 +6,7 @@ internal import RESP
 /// What waits for a batch leaves in the order in which the data plane has said it: a replica that
 /// hears of the second write to a key before the first would seem to be behind.
 final class TurnChecker: Checker {
-    let name = "in their turn"
+    let rule = Rule.inTheirTurn
     private(set) var cases = 0
     /// What waits, by where and for what. Looked up and never iterated.
     private var lines: [Line: [Mark]] = [:]

@@ -24,7 +24,7 @@ final class KeyspaceAdmins {
             propose(.setKeyspace(prefix: keyspace.prefix, keyspace.quorums), at: admin)
             for _ in 0..<Self.setUpMsMax / 50 where !isFollowed(keyspace) { cluster.wait(ms: 50) }
             guard isFollowed(keyspace) else {
-                return scene.fail("everything works", "a keyspace is not made")
+                return scene.fail(.everythingWorksAgain, "a keyspace is not made")
             }
         }
     }

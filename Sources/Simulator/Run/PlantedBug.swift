@@ -9,6 +9,8 @@ public struct PlantedBug: Sendable {
     public let summary: String
     /// Seeds in which it must be found. About ten times what was needed when this was written.
     public let seedsMax: Int
+    /// The checkers that may find it, by name. A finding of any other checker does not count.
+    public let checkers: [String]
     /// The runs that are likely to find it: those of others do not count.
     private let kinds: [RunKind]
     private let mistake: Mistake
@@ -30,6 +32,7 @@ public struct PlantedBug: Sendable {
         mistake = .ofShards(bug)
         kinds = Self.kinds(for: bug)
         name = "\(bug)"
+        checkers = Self.rules(brokenBy: bug).map(\.rawValue)
         (summary, seedsMax) = Self.description(of: bug)
     }
 
@@ -38,10 +41,11 @@ public struct PlantedBug: Sendable {
         mistake = .ofLog(bug)
         kinds = bug == .trustsFewAnswers ? [.restores] : [.agreement, .restores]
         name = "\(bug)"
+        checkers = Self.rules(brokenBy: bug).map(\.rawValue)
         (summary, seedsMax) = Self.description(of: bug)
     }
 
-    /// Runs seeds until one breaks a rule; nil if none of `seedsMax` does.
+    /// Runs seeds until one of `checkers` reports a finding; nil if none does in `seedsMax` seeds.
     ///
     /// - Parameter kind: the only one to look in; nil for those that are likely to show it.
     public func hunt(firstSeed: UInt64, in kind: RunKind? = nil) throws -> Catch? {
@@ -53,13 +57,18 @@ public struct PlantedBug: Sendable {
             guard kinds.contains(RunKind(of: seed)) else { continue }
             seeds += 1
             let result = try run(seed: seed)
-            guard let finding = result.findings.first else { continue }
+            guard let finding = firstCounted(among: result.findings) else { continue }
             // A run that breaks without the mistake, too, shows nothing of it.
             guard try SimulationResult(running: seed, with: mistake.avoided).findings.isEmpty
             else { continue }
             return Catch(seed: seed, seeds: seeds, finding: finding)
         }
         return nil
+    }
+
+    /// The first finding that counts as having found this bug.
+    func firstCounted(among findings: [Finding]) -> Finding? {
+        findings.first { checkers.contains($0.checker) }
     }
 
     /// Runs one seed on engines that make the mistake.

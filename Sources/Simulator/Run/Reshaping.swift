@@ -211,7 +211,7 @@ final class Reshaping {
                     topology.transfers.prefix(4).map { "\($0)" }.joined(separator: "; ")
                 }
                 return scene.fail(
-                    "moves end", "newcomer \(newcomer ?? 0), leavers \(leavers): \(left ?? "")")
+                    .movesEnd, "newcomer \(newcomer ?? 0), leavers \(leavers): \(left ?? "")")
             }
             cluster.wait(ms: 50)
             waitedMs += 50

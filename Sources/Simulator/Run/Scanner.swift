@@ -73,7 +73,7 @@ final class Scanner {
             begin(command)
             for _ in 0..<200 where walk != nil { cluster.wait(ms: 20) }
             if walk != nil {
-                scene.fail("everything works again", "a \(command.rawValue) does not end")
+                scene.fail(.everythingWorksAgain, "a \(command.rawValue) does not end")
             }
         }
     }
@@ -87,7 +87,7 @@ final class Scanner {
         var count: Int?
         cluster.scans.count(at: node) { count = $0 }
         for _ in 0..<200 where count == nil { cluster.wait(ms: 20) }
-        guard let count else { return scene.fail("everything works again", "DBSIZE does not end") }
+        guard let count else { return scene.fail(.everythingWorksAgain, "DBSIZE does not end") }
         requests.add("DBSIZE")
         cluster.observer?(.counted(count))
     }

@@ -188,7 +188,7 @@ final class SecondPart {
             ask()
             if wait(msMax: Self.askAgainMs, isDone) { return true }
         }
-        scene.fail("everything works again", "\(what) is not made")
+        scene.fail(.everythingWorksAgain, "\(what) is not made")
         return false
     }
 
@@ -251,7 +251,7 @@ final class SecondPart {
         for number in numbers {
             let request = cluster.clients[number]
             guard case .error(let text) = request.reply else { continue }
-            scene.fail("everything works again", "\(Text.show(request.words[1])): \(text)")
+            scene.fail(.everythingWorksAgain, "\(Text.show(request.words[1])): \(text)")
         }
     }
 

@@ -121,10 +121,10 @@ final class Simulation {
     }
 
     private func takeDriverViolations() {
-        for text in cluster.violations { scene.fail("the protocol", text) }
+        for text in cluster.violations { scene.fail(.wellFormedProtocol, text) }
         cluster.violations = []
         for (promise, text) in cluster.agreement.takeViolations() {
-            scene.fail(promise.name, text)
+            scene.fail(promise.rule, text)
         }
     }
 
@@ -228,7 +228,7 @@ final class Simulation {
         var waitedMs = 0
         while !areAllAlive || !cluster.mail.areAllInReach || !cluster.governance.areClocksSound {
             guard waitedMs < Self.reunionMsMax else {
-                scene.fail("everybody is seen", "not all are judged alive")
+                scene.fail(.everybodyIsSeen, "not all are judged alive")
                 return false
             }
             cluster.wait(ms: 50)
@@ -247,7 +247,7 @@ final class Simulation {
                 let opinion = areAllAlive ? "all are judged alive" : "not all are judged alive"
                 let changes = cluster.mayChange ? ", and so are changes" : ""
                 scene.fail(
-                    "comes to rest", "\(count) requests are still open\(changes), \(opinion)")
+                    .comesToRest, "\(count) requests are still open\(changes), \(opinion)")
                 return false
             }
             cluster.wait(ms: 50)
@@ -272,7 +272,7 @@ final class Simulation {
         while cluster.members.contains(where: { $0.disk.hasHints }) {
             guard waitedMs < Self.restMsMax else {
                 let names = cluster.members.filter(\.disk.hasHints).map(\.name)
-                scene.fail("hints delivered", "\(names.joined(separator: ", ")) still keep hints")
+                scene.fail(.hintsDelivered, "\(names.joined(separator: ", ")) still keep hints")
                 return false
             }
             cluster.wait(ms: 50)
@@ -293,7 +293,7 @@ final class Simulation {
                     (node.process?.shards ?? []).flatMap(\.plane.healing.heldBack)
                 }
                 let reasons = obstacles.prefix(4).joined(separator: "; ")
-                scene.fail("tombstones go", "\(left.name) has some left: \(reasons)")
+                scene.fail(.tombstonesGo, "\(left.name) has some left: \(reasons)")
                 return false
             }
             for index in 1...cluster.nodes.count { cluster.sweep(index) }
@@ -342,7 +342,7 @@ final class Simulation {
                 if !scene.mayPrune {
                     observe(.compared)
                     scene.fail(
-                        "replicas compare",
+                        .replicasCompare,
                         "\(left.count) still differ: \(left.prefix(4).joined(separator: "; "))")
                 }
                 return !scene.mayPrune ? false : true
@@ -386,7 +386,7 @@ final class Simulation {
         for number in numbers {
             let request = cluster.clients[number]
             guard case .error(let text) = request.reply else { continue }
-            scene.fail("everything works again", "\(Text.show(request.words[1])): \(text)")
+            scene.fail(.everythingWorksAgain, "\(Text.show(request.words[1])): \(text)")
         }
     }
 
@@ -413,7 +413,7 @@ final class Simulation {
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {
-            exercise.checks.add(promise.name, cluster.agreement.cases(of: promise))
+            exercise.checks.add(promise.rule.rawValue, cluster.agreement.cases(of: promise))
         }
         exercise.engine.add("elections", cluster.electionCount)
         exercise.agreement = cluster.agreement.occasions.tally

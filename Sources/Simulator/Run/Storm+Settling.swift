@@ -67,7 +67,7 @@ extension Storm {
     }
 
     private func fail(_ text: @autoclosure () -> String) {
-        if !cluster.isBroken { scene.fail("everything works again", text()) }
+        if !cluster.isBroken { scene.fail(.everythingWorksAgain, text()) }
     }
 
     /// Whether all follow one leader and one topology, have all that is in its log, and the voters
