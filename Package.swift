@@ -82,6 +82,7 @@ let package = Package(
             name: "CMicroHTTPD", pkgConfig: "libmicrohttpd",
             providers: [.apt(["libmicrohttpd-dev"])]),
         .systemLibrary(name: "CCrypto", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
+        .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
 
         // Layer 0.
         library("Hashing", ["CXXHash"]),
@@ -89,6 +90,7 @@ let package = Package(
         shared("HashSlots"),
         library("Histories"),
         // Layer 1: pure.
+        library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),
         library("Placement", ["Essentials", "HashSlots", "Hashing"]),
         shared("RESP", ["Essentials"]),
@@ -121,14 +123,14 @@ let package = Package(
         library(
             "Admin",
             [
-                "CMicroHTTPD", "Commands", "Essentials", "Logging", "Membership", "Placement",
-                "Platform", "Settings",
+                "Backups", "CMicroHTTPD", "Commands", "Essentials", "Logging", "Membership",
+                "Placement", "Platform", "Settings",
             ]),
         // Layer 4.
         library(
             "Server",
             [
-                "Admin", "AntiEntropy", "Causality", "Commands", "Consensus", "Engine",
+                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus", "Engine",
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP",
                 "Records", "Settings", "Storage",
@@ -144,18 +146,21 @@ let package = Package(
         shared("MartletClient", ["Essentials", "HashSlots", "RESP"]),
         // Layer 5.
         program("martlet", ["Platform", "Server"]),
-        program("martletctl", ["Essentials", "Placement", "Platform"]),
+        program("martletctl", ["Backups", "Essentials", "Placement", "Platform"]),
         program(
             "martlet-bench",
             [
                 "Essentials", "HashSlots", "MartletClient", "Platform", "RESP",
             ]),
-        program("martlet-dump", ["Essentials", "Hashing", "MartletClient", "Objects", "Platform"]),
+        program(
+            "martlet-dump",
+            ["CZlib", "Essentials", "Hashing", "MartletClient", "Objects", "Platform"]),
         program("martlet-sim", ["Essentials", "Membership", "Placement", "Platform", "Simulator"]),
 
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
         tests("EssentialsTests", ["Essentials", "Hashing"]),
+        tests("BackupsTests", ["Backups", "Essentials"]),
         tests("CausalityTests", ["Causality", "Essentials"]),
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
         tests("RESPTests", ["Essentials", "RESP"]),
@@ -206,7 +211,7 @@ let package = Package(
             "MartletClientTests",
             ["Commands", "Essentials", "HashSlots", "MartletClient", "RESP"]),
         tests("martlet-benchTests", ["RESP", "Essentials", "Platform", "martlet-bench"]),
-        tests("martletctlTests", ["Essentials", "Platform", "martletctl"]),
+        tests("martletctlTests", ["Backups", "Essentials", "Platform", "martletctl"]),
         tests(
             "ClusterTests",
             [

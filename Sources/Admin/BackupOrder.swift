@@ -8,21 +8,29 @@ internal import Essentials
 ///     {"directory": "/backups", "check": true}                reads the newest, or `name`
 ///     {"directory": "/backups"}                               says which there are
 ///
-/// The directory is the node's own, or one that all nodes share: each keeps to a folder in it.
+/// The directory is the node's own, or one that all nodes share: each writes to a folder in it.
+/// With `"node": 4`, check and drop act on that member's folder, for example after it has left.
+/// With `"number": 2` they act on that backup of the folder, which may have lost its name.
 public struct BackupOrder: Sendable, Equatable {
     public enum Task: Sendable, Equatable {
         case make(name: String)
         case drop(name: String)
+        /// Does nothing if that backup is gone already.
+        case dropNumber(Int)
         case keep(Int)
         /// The newest without a name.
         case check(name: String?)
+        case checkNumber(Int)
         case list
     }
 
     public var directory: String
     public var task: Task
+    /// The member whose folder is meant; nil for this node.
+    public var node: Int?
 
-    public init(directory: String, _ task: Task) {
+    public init(directory: String, _ task: Task, node: Int? = nil) {
+        self.node = node
         self.directory = directory
         self.task = task
     }
@@ -40,16 +48,33 @@ public struct BackupOrder: Sendable, Equatable {
             throw .refused("a backup's name has 1 to 64 letters, digits, dots, '-' and '_'")
         }
         self.directory = directory
-        if let count = json["keep"]?.integer {
+        let (isCheck, isDrop) = (json["check"]?.bool == true, json["drop"]?.bool == true)
+        let number = try Self.number("number", in: json)
+        node = try Self.number("node", in: json)
+        let isChosen = isCheck || isDrop && (name != nil || number != nil)
+        guard node == nil && number == nil || isChosen && json["keep"] == nil else {
+            throw .refused("\"node\" and \"number\" go with \"check\" or \"drop\" of one backup")
+        }
+        if let number {
+            task = isCheck ? .checkNumber(number) : .dropNumber(number)
+        } else if let count = json["keep"]?.integer {
             guard count > 0 else { throw .refused("\"keep\" is 1 or more") }
             task = .keep(count)
-        } else if json["check"]?.bool == true {
+        } else if isCheck {
             task = .check(name: name)
         } else if let name {
-            task = json["drop"]?.bool == true ? .drop(name: name) : .make(name: name)
+            task = isDrop ? .drop(name: name) : .make(name: name)
         } else {
             task = .list
         }
+    }
+
+    private static func number(_ field: String, in json: JSON) throws(AdminError) -> Int? {
+        guard let value = json[field] else { return nil }
+        guard let number = value.integer, number > 0 else {
+            throw .refused("\"\(field)\" is 1 or more")
+        }
+        return number
     }
 
     private static func isValid(_ name: String) -> Bool {

@@ -1,3 +1,4 @@
+public import Backups
 public import Essentials
 
 /// `GET /v1/backup`: what a node does with its backups, or did last.
@@ -42,6 +43,9 @@ public struct BackupReport: Sendable, Equatable {
     public var reason: String?
     /// All in the folder that have all their files, oldest first; known once it is done.
     public var backups: [Backup] = []
+    /// After a listing: the backups in all members' folders that this node can see, damaged ones
+    /// included.
+    public var parts: [BackupPart]?
 
     public init(node: Int) { self.node = node }
 
@@ -50,8 +54,14 @@ public struct BackupReport: Sendable, Equatable {
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"node", "state", "folder", "name", "copied_bytes", "milliseconds", "reason",
-    ///      "backups": [{"name", "time", "epoch", "files", "bytes"}]}
+    ///      "backups": [{"name", "time", "epoch", "files", "bytes"}],
+    ///      "parts": [{"folder", "number", "time", "note", "files", "bytes", "damage"}]}
     public var json: JSON {
+        let listing = parts.map { [JSON.Member("parts", .array($0.map(\.json)))] } ?? []
+        return .object(progress.members + listing)
+    }
+
+    private var progress: JSON {
         [
             "node": .integer(node),
             "state": .string(state.rawValue),

@@ -13,7 +13,6 @@ struct martlet_backups_t {
   std::unique_ptr<rocksdb::BackupEngine> writer;
   std::unique_ptr<rocksdb::BackupEngineReadOnly> reader;
   std::vector<rocksdb::BackupInfo> all;
-  size_t damaged = 0;
 
   const rocksdb::BackupEngineReadOnlyBase &engine() const {
     if (writer) return *writer;
@@ -23,15 +22,14 @@ struct martlet_backups_t {
   void Look() {
     all.clear();
     engine().GetBackupInfo(&all);
-    std::vector<rocksdb::BackupID> others;
-    engine().GetCorruptedBackups(&others);
-    damaged = others.size();
   }
 };
 
 namespace {
 
 constexpr uint64_t kStepBytes = 64 << 10;
+// The least that RocksDB accepts: a running node has few descriptors to spare.
+constexpr int kScanFilesMax = 20;
 
 char *Told(const rocksdb::Status &status) {
   return status.ok() ? nullptr : strdup(status.ToString().c_str());
@@ -68,7 +66,10 @@ martlet_backup_t martlet_backups_get(const martlet_backups_t *backups, size_t in
   return {info.backup_id, info.number_files, info.size, info.timestamp, info.app_metadata.c_str()};
 }
 
-size_t martlet_backups_damaged(const martlet_backups_t *backups) { return backups->damaged; }
+char *martlet_backups_damage(const martlet_backups_t *backups, uint32_t number) {
+  rocksdb::BackupInfo info;
+  return Told(backups->engine().GetBackupInfo(number, &info));
+}
 
 char *martlet_backups_add(martlet_backups_t *backups, void *database, const char *note,
                           void *context, int (*go_on)(void *context, uint64_t bytes)) {
@@ -97,13 +98,62 @@ char *martlet_backups_keep(martlet_backups_t *backups, uint32_t count) {
 }
 
 char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number) {
-  const rocksdb::Status status = backups->writer->DeleteBackup(number);
+  rocksdb::Status status = backups->writer->DeleteBackup(number);
+  // Files without a meta file are garbage to RocksDB.
+  if (status.IsNotFound()) status = backups->writer->GarbageCollect();
   backups->Look();
   return Told(status);
 }
 
 char *martlet_backups_check(martlet_backups_t *backups, uint32_t number) {
   return Told(backups->engine().VerifyBackup(number, /*verify_with_checksum=*/true));
+}
+
+char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, void *context,
+                            void (*visit)(void *context, const char *path)) {
+  rocksdb::BackupInfo info;
+  const rocksdb::Status status =
+      backups->engine().GetBackupInfo(number, &info, /*include_file_details=*/true);
+  for (const auto &file : info.file_details) visit(context, file.relative_filename.c_str());
+  return Told(status);
+}
+
+char *martlet_backups_scan(const martlet_backups_t *backups, uint32_t number, void *context,
+                           int (*visit)(void *context, const char *family, const char *key,
+                                        size_t key_size, const char *value, size_t value_size)) {
+  rocksdb::BackupInfo info;
+  rocksdb::Status status =
+      backups->engine().GetBackupInfo(number, &info, /*include_file_details=*/true);
+  if (!status.ok()) return Told(status);
+  rocksdb::DBOptions options;
+  options.env = info.env_for_open.get();
+  options.max_open_files = kScanFilesMax;
+  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
+  std::vector<std::string> names;
+  status = rocksdb::DB::ListColumnFamilies(options, info.name_for_open, &names);
+  if (!status.ok()) return Told(status);
+  std::vector<rocksdb::ColumnFamilyDescriptor> families;
+  for (const auto &name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
+  std::vector<rocksdb::ColumnFamilyHandle *> handles;
+  rocksdb::DB *opened = nullptr;
+  status = rocksdb::DB::OpenForReadOnly(options, info.name_for_open, families, &handles, &opened);
+  if (!status.ok()) return Told(status);
+  const std::unique_ptr<rocksdb::DB> database(opened);
+  rocksdb::ReadOptions reading;
+  reading.fill_cache = false;
+  bool goes_on = true;
+  for (size_t index = 0; goes_on && status.ok() && index < handles.size(); index++) {
+    const std::unique_ptr<rocksdb::Iterator> records(
+        database->NewIterator(reading, handles[index]));
+    for (records->SeekToFirst(); goes_on && records->Valid(); records->Next()) {
+      const rocksdb::Slice key = records->key(), value = records->value();
+      goes_on =
+          visit(context, names[index].c_str(), key.data(), key.size(), value.data(), value.size());
+    }
+    status = records->status();
+  }
+  for (auto *handle : handles) database->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
+  return Told(status);
 }
 
 char *martlet_backups_restore(martlet_backups_t *backups, uint32_t number, const char *directory) {

@@ -13,6 +13,8 @@ public struct Backup: Equatable, Sendable {
     public let files: Int
     /// What its maker has said about it.
     public let note: String
+    /// Why it cannot be restored: a file is missing, or its meta file is missing or corrupt.
+    public var damage: String?
 }
 
 /// Backups of one database in a folder of their own, each with all that the database held at one
@@ -21,7 +23,7 @@ public struct Backup: Equatable, Sendable {
 /// A folder is open to one writer or to some readers. Everything blocks: never on a loop.
 @safe public final class BackupFolder {
     public let path: String
-    private let pointer: OpaquePointer
+    let pointer: OpaquePointer
 
     private init(_ path: String, isWriter: Bool) throws(StorageError) {
         self.path = path
@@ -69,9 +71,6 @@ public struct Backup: Equatable, Sendable {
         }
     }
 
-    /// How many others there are, which lack something.
-    public var damagedCount: Int { unsafe martlet_backups_damaged(pointer) }
-
     /// Adds what the database holds now; copies only files that no other backup has.
     ///
     /// - Parameter goesOn: hears now and then how many bytes were copied since, on a thread that
@@ -102,11 +101,6 @@ public struct Backup: Equatable, Sendable {
         unsafe try Self.check(martlet_backups_remove(pointer, backup.number), path)
     }
 
-    /// Reads all files of a backup, and throws where one is not as it was written.
-    public func check(_ backup: Backup) throws(StorageError) {
-        unsafe try Self.check(martlet_backups_check(pointer, backup.number), path)
-    }
-
     /// What a C function can be handed in place of a closure.
     private final class Question {
         let ask: (Int) -> Bool
@@ -114,7 +108,7 @@ public struct Backup: Equatable, Sendable {
         init(_ ask: @escaping (Int) -> Bool) { self.ask = ask }
     }
 
-    private static func check(
+    static func check(
         _ defect: UnsafeMutablePointer<CChar>?, _ path: String
     ) throws(StorageError) {
         guard let status = unsafe RocksDBStatus(taking: defect) else { return }

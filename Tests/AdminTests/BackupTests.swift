@@ -40,6 +40,8 @@ import Testing
             (#"{"directory": "/b", "keep": 7}"#, .keep(7)),
             (#"{"directory": "/b", "check": true}"#, .check(name: nil)),
             (#"{"directory": "/b", "check": true, "name": "x"}"#, .check(name: "x")),
+            (#"{"directory": "/b", "check": true, "number": 2}"#, .checkNumber(2)),
+            (#"{"directory": "/b", "drop": true, "number": 2}"#, .dropNumber(2)),
             (#"{"directory": "/b"}"#, .list),
         ] as [(String, BackupOrder.Task)])
     func `what a node is to do`(body: String, task: BackupOrder.Task) throws {
@@ -54,6 +56,11 @@ import Testing
             ("{}", "the body must have \"directory\", a path"),
             (#"{"directory": "b"}"#, "'b' is no absolute path"),
             (#"{"directory": "/b\u0000k"}"#, "a path has no zero bytes"),
+            (#"{"directory": "/b", "check": true, "node": "../x"}"#, "\"node\" is 1 or more"),
+            (
+                #"{"directory": "/b", "name": "x", "node": 2}"#,
+                "\"node\" and \"number\" go with \"check\" or \"drop\" of one backup"
+            ),
             (#"{"directory": "/b", "keep": 0}"#, "\"keep\" is 1 or more"),
             (
                 #"{"directory": "/b", "name": "../x"}"#,

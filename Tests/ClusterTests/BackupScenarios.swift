@@ -168,7 +168,9 @@ extension ClusterScenarios.BackupScenarios {
     }
 
     /// Else one has what others have deleted since, and brings it back.
-    @Test func `members begin with one backup, though the last one lacks some of them`() throws {
+    @Test func `a member does not begin with a backup that another lacks, unless it is named`()
+        throws
+    {
         let cluster = try Cluster(nodes: 2)
         let folder = try TemporaryFolder()
         #expect(try cluster[0].call("SET", "k", "common") == .ok)
@@ -179,10 +181,16 @@ extension ClusterScenarios.BackupScenarios {
         let list = try backUp(cluster[0], "--list", folder.path("all"))
         #expect(list.output.contains("Not all members have: partial"), "\(list.output)")
         let check = try backUp(cluster[0], "--check", folder.path("all"))
-        #expect(check.output == "All files of common are as they were written.\n")
+        #expect(!check.isSuccess && check.errors.contains("is 'common'"), "\(check.errors)")
         for node in cluster.nodes { node.kill() }
+        for path in ["all", "all/node-1", "all/node-2"] {
+            let node = try Server("refused", settings: ["restore": folder.path(path)])
+            try node.launch()
+            try wait(for: "it to end") { !node.isRunning }
+            #expect(node.log.contains("backup 'partial' is damaged in node-2"), "\(node.log)")
+        }
         let node = try Server(
-            "restored", settings: ["restore": folder.path("all/node-1"), "found": "yes"])
+            "restored", settings: ["restore": folder.path("all/node-1@common"), "found": "yes"])
         try node.launch()
         try wait(for: "it to begin") { node.log.contains("this node begins with a backup") }
         #expect(node.log.contains("name=common"), "\(node.log)")

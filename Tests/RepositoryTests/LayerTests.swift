@@ -42,12 +42,12 @@ import Testing
         }
     }
 
-    @Test func `only the edges import C, but for the admin port's HTTP server`() {
+    @Test func `only the edges import C, but for the named exceptions`() {
         let users = [
             "CLinux": ["Platform"], "CRocksDB": ["Storage"], "CRocksDBEvents": ["Storage"],
             "CUV": ["Platform"],
             "CCrypto": ["Platform"],
-            "CXXHash": ["Hashing", "Storage"], "CMicroHTTPD": ["Admin"],
+            "CXXHash": ["Hashing", "Storage"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
         ]
         for file in Repository.sources {
             for (module, line) in file.imports where isSystemLibrary(module) {

@@ -30,7 +30,7 @@ import Testing
 
         let folder = try BackupFolder.open(path)
         #expect(folder.backups.map(\.note) == ["first", "second"])
-        #expect(folder.damagedCount == 0)
+        #expect(folder.all == folder.backups)
         for (backup, value) in zip(folder.backups, ["1", "3"]) {
             try folder.check(backup)
             let target = scratch.path + "/restored-" + backup.note
@@ -72,7 +72,7 @@ import Testing
         _ = try storage.write(Sample.batch(0..<20_000), mayStall: true)
         let folder = try BackupFolder.openToAdd(path)
         _ = try failure { try folder.add(storage, note: "never") { _ in false } }
-        #expect(folder.backups.isEmpty)
+        #expect(folder.all.isEmpty)
         let again = try BackupFolder.openToAdd(path)
         try again.add(storage, note: "then") { _ in true }
         #expect(again.backups.map(\.note) == ["then"])
@@ -101,7 +101,50 @@ import Testing
 
         try FileManager.default.removeItem(atPath: largest)
         let later = try BackupFolder.open(path)
-        #expect(later.backups.isEmpty && later.damagedCount == 1)
+        #expect(later.backups.isEmpty && later.all.map(\.note) == ["only"])
+        #expect(later.all[0].damage?.contains("shared_checksum") == true)
+    }
+
+    @Test(arguments: [".sst", "MANIFEST-"])
+    func `corruption from before the backup is found`(kind: String) throws {
+        let scratch = try Scratch()
+        let path = scratch.path + "/backups"
+        let storage = try scratch.open()
+        _ = try storage.write(Sample.batch(0..<5000), mayStall: true)
+        try storage.flush()
+        let files = try scratch.files("").filter { $0.contains(kind) }
+        let largest = try #require(try files.max { try Damage.size($0) < Damage.size($1) })
+        try Damage.flipBit(largest, at: 0.5)
+        _ = try makeBackup("only", of: storage, in: path)
+        let folder = try BackupFolder.open(path)
+        #expect(try failure { try folder.check(folder.backups[0]) }.isDamage)
+    }
+
+    @Test func `a check visits every record, and changes nothing`() throws {
+        let scratch = try Scratch()
+        let path = scratch.path + "/backups"
+        let storage = try scratch.open()
+        _ = try storage.write(Sample.batch(0..<5000), mayStall: true)
+        _ = try makeBackup("only", of: storage, in: path)
+        let before = try FileManager.default.subpathsOfDirectory(atPath: path).sorted()
+        let folder = try BackupFolder.open(path)
+        var count = 0
+        try folder.check(folder.backups[0]) { family, _, _ in count += family == .objects ? 1 : 0 }
+        #expect(count == 5000)
+        #expect(try FileManager.default.subpathsOfDirectory(atPath: path).sorted() == before)
+    }
+
+    @Test(arguments: ["meta/2", "private/2/CURRENT"])
+    func `a backup that lacks a file stays listed until it is removed`(file: String) throws {
+        let scratch = try Scratch()
+        let path = scratch.path + "/backups"
+        let storage = try scratch.open()
+        for name in ["first", "second"] { _ = try makeBackup(name, of: storage, in: path) }
+        try FileManager.default.removeItem(atPath: path + "/" + file)
+        let folder = try BackupFolder.openToAdd(path)
+        #expect(folder.all.map { $0.damage?.contains(file) } == [nil, true])
+        try folder.remove(folder.all[1])
+        #expect(folder.all.map(\.note) == ["first"])
     }
 
     @Test func `what somebody else keeps in the directory stays`() throws {
@@ -134,4 +177,8 @@ import Testing
         #expect(found.mentions("holds a database"))
         #expect(try scratch.open().get("a") == "1")
     }
+}
+
+extension BackupFolder {
+    fileprivate func check(_ backup: Backup) throws { try check(backup) { _, _, _ in } }
 }

@@ -1,3 +1,4 @@
+import Backups
 import Essentials
 import Platform
 import Testing
@@ -57,21 +58,67 @@ import Testing
                 == "martletctl: no backup was made: node 1: the disk is full\n")
     }
 
-    @Test func `what is there is listed, and read`() {
+    /// A listing by node 1, which sees the parts of these nodes of a backup of nodes 1 and 2.
+    private static func listing(of nodes: [Int], by reader: Int = 1) -> JSON {
+        let parts = nodes.map { node in
+            BackupPart(
+                folder: "node-\(node)", number: 3, time: 7,
+                note: BackupNote(
+                    name: "monday", cluster: "c", node: node, epoch: 9, members: [1, 2]),
+                files: 5, bytes: 4 << 20)
+        }
+        return ["node": .integer(reader), "state": "done", "parts": .array(parts.map(\.json))]
+    }
+
+    @Test func `the folder of a member that has left is listed and checked by another`() {
         let list = """
             backup  node    holds  files
             monday     1  4.0 MiB      5
+            monday     2  4.0 MiB      5
 
             """
-        let done = Self.report("done")
+        let done = Self.listing(of: [1, 2]).text
         let listed = run("--list", "/b", replies: [Self.status, done, done])
         #expect(listed.outcome.output == list)
-        let checked = run("--check", "/b", replies: [Self.status, done, done, done, done])
+        let checked = run("--check", "/b", replies: [Self.status] + repeatElement(done, count: 6))
         #expect(checked.outcome.output == "All files of monday are as they were written.\n")
+        #expect(checked.requests[3].hasSuffix(#""/b","node":1,"number":3,"check":true}"#))
+        #expect(checked.requests[5].hasSuffix(#""/b","node":2,"number":3,"check":true}"#))
+        let json = run("--list", "/b", "--json", replies: [Self.status, done, done])
+        let sets = #""sets":[{"name":"monday","members":[1,2],"defect":null}]"#
+        #expect(json.outcome.output == #"{"nodes":["# + done + "]," + sets + "}\n")
+    }
+
+    @Test func `a check fails if nobody can read a member's folder`() {
+        let done = Self.listing(of: [1]).text
+        let checked = run("--check", "/b", replies: [Self.status, done, done])
+        #expect(checked.outcome.status == .failed)
+        #expect(checked.outcome.complaint.contains("backup 'monday' lacks that of node 2"))
+    }
+
+    @Test func `a member that does not answer matters only if nobody sees its folder`() {
+        let silent: JSON = ["node": 2, "state": "failed"]
+        #expect(BackupSurvey([Self.listing(of: [1, 2]), silent], cluster: "c").blindSpots == [])
+        #expect(BackupSurvey([Self.listing(of: [1]), silent], cluster: "c").blindSpots == [silent])
+    }
+
+    @Test func `each member reads its own folder, on a shared disk or on its own`() {
+        for seen in [[[1], [2]], [[1, 2], [1, 2]]] {
+            let survey = BackupSurvey(
+                [Self.listing(of: seen[0]), Self.listing(of: seen[1], by: 2)], cluster: "c")
+            #expect(survey.catalog.sets.map(\.defect) == [nil])
+            #expect(survey.catalog.sets[0].found.map { survey.address(of: $0).reader } == [1, 2])
+        }
+    }
+
+    @Test func `a node of an earlier release is listed, but its check does not pass`() {
+        let done = Self.report("done")
+        let listed = run("--list", "/b", replies: [Self.status, done, done])
+        #expect(listed.outcome.output.hasSuffix("monday     1  4.0 MiB      5\n"))
+        let checked = run("--check", "/b", replies: [Self.status, done, done, done, done])
+        #expect(checked.outcome.complaint.contains("upgrade that node"))
         #expect(
             checked.requests[3].hasSuffix(#"{"directory":"/b","name":"monday","check":true}"#))
-        let json = run("--list", "/b", "--json", replies: [Self.status, done, done])
-        #expect(json.outcome.output == #"{"nodes":["# + done + "]}\n")
     }
 
     @Test(arguments: [

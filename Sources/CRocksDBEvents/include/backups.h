@@ -37,8 +37,8 @@ void martlet_backups_close(martlet_backups_t *backups);
 size_t martlet_backups_count(const martlet_backups_t *backups);
 martlet_backup_t martlet_backups_get(const martlet_backups_t *backups, size_t index);
 
-// How many others there are, which lack something.
-size_t martlet_backups_damaged(const martlet_backups_t *backups);
+// Why a backup is not among those; NULL if it is.
+char *martlet_backups_damage(const martlet_backups_t *backups, uint32_t number);
 
 // Adds what `database` (a rocksdb_t) holds now, and copies only files that no other backup has.
 // Now and then `go_on` hears how many bytes have been copied since; it is asked on a thread of
@@ -49,10 +49,21 @@ char *martlet_backups_add(martlet_backups_t *backups, void *database, const char
 // Removes all but the newest `count`.
 char *martlet_backups_keep(martlet_backups_t *backups, uint32_t count);
 
+// Also removes damaged backups and the remains of interrupted ones.
 char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number);
 
 // Reads all files of a backup, and compares their checksums.
 char *martlet_backups_check(martlet_backups_t *backups, uint32_t number);
+
+// Calls `visit` with the path of each file of a backup, relative to the folder.
+char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, void *context,
+                            void (*visit)(void *context, const char *path));
+
+// Opens a backup in place as a read-only database, which reads its MANIFEST and WAL, and calls
+// `visit` for every record. A result of 0 from `visit` ends the scan without an error.
+char *martlet_backups_scan(const martlet_backups_t *backups, uint32_t number, void *context,
+                           int (*visit)(void *context, const char *family, const char *key,
+                                        size_t key_size, const char *value, size_t value_size));
 
 // Puts the files of a backup into `directory`, whatever was there before.
 char *martlet_backups_restore(martlet_backups_t *backups, uint32_t number, const char *directory);

@@ -1,8 +1,8 @@
+internal import Backups
 internal import Engine
 internal import Essentials
 internal import Logging
 internal import Membership
-internal import Objects
 internal import Records
 internal import Settings
 internal import Storage
@@ -16,13 +16,6 @@ internal import Storage
 ///
 /// A start that ends in the middle is to be repeated: nothing takes the directory for a sound one.
 struct Restoration {
-    /// A backup with what its maker has said about it.
-    private struct Part {
-        let folder: BackupFolder
-        let backup: Backup
-        let note: BackupNote
-    }
-
     private static let stepBytes = 4 << 20
 
     private let options: StorageOptions
@@ -50,23 +43,14 @@ struct Restoration {
         let restoration = Restoration(
             options: Node.storageOptions(configuration, filesMax: filesMax),
             isLenient: configuration.recovery.isWanted, log: log)
-        do throws(StorageError) {
-            let (path, name) = split(configuration.restore)
-            if BackupFolder.isThere(in: path) {
-                try restoration.restoreMember(from: path, name)
-            } else {
-                guard configuration.join.isEmpty else {
-                    throw .refused(
-                        reason: "all members' backups make a new cluster: start this node without "
-                            + "'join', and have others join it")
-                }
-                try restoration.restoreAll(from: path, name)
-            }
-        } catch {
+        let (path, name) = split(configuration.restore)
+        if BackupFolder.isThere(in: path) { return try restoration.restoreMember(from: path, name) }
+        guard configuration.join.isEmpty else {
             throw StartFailure(
-                "'restore': \(error.reason)"
-                    + (error.isDamage ? "; with '--recover yes' it goes on without that" : ""))
+                "'restore': all members' backups make a new cluster: start this node without "
+                    + "'join', and have others join it")
         }
+        try restoration.restoreAll(from: path, name)
     }
 
     /// Takes `FOLDER@NAME` apart, where there is no folder of that name.
@@ -77,117 +61,145 @@ struct Restoration {
         return (String(text[..<mark]), String(text[text.index(after: mark)...]))
     }
 
+    // MARK: Errors
+
+    private static let leniency = "; '--recover yes' restores what can be read of this one"
+
+    private func choose(
+        from path: String, _ choice: () throws(BackupRefusal) -> BackupChoice
+    ) throws(StartFailure) -> BackupChoice {
+        do throws(BackupRefusal) {
+            let chosen = try choice()
+            if let defect = chosen.defect {
+                log.error("restoring from an incomplete backup", ["reason": .text(defect)])
+            }
+            return chosen
+        } catch {
+            throw StartFailure(
+                "'restore': \(path): \(error.reason)"
+                    + (error.isPartlyRestorable ? Self.leniency : ""))
+        }
+    }
+
+    /// - Parameter alternative: says which other backup there is.
+    private func failure(
+        _ error: StorageError, in choice: BackupChoice, _ alternative: String
+    ) -> StartFailure {
+        guard error.isDamage else { return StartFailure("'restore': \(error.reason)") }
+        return StartFailure(
+            "'restore': backup '\(choice.name)' cannot be restored: \(error.reason)\(alternative)"
+                + (isLenient ? "" : Self.leniency))
+    }
+
+    /// Throws the error, unless it is damage that the operator has accepted.
+    private func tolerate(_ error: StorageError) throws(StorageError) {
+        guard isLenient, error.isDamage else { throw error }
+        log.error("a member's backup is damaged", ["reason": .text(error.reason)])
+    }
+
+    /// Opens the part's folder and verifies the backup as `martletctl backup --check` does.
+    private func open(
+        _ part: BackupPart, at path: String
+    ) throws(StorageError) -> (folder: BackupFolder, backup: Backup) {
+        let folder = try BackupFolder.open(path)
+        let backup = try folder.backup(numbered: part.number)
+        do throws(StorageError) {
+            try folder.verify(backup)
+        } catch {
+            try tolerate(error)
+        }
+        return (folder, backup)
+    }
+
     // MARK: One member
 
-    private func restoreMember(from path: String, _ name: String?) throws(StorageError) {
-        let folder = try BackupFolder.open(path)
-        let parts = Self.parts(of: folder).filter { name == nil || $0.note.name == name }
-        guard let newest = parts.last else {
-            throw .refused(reason: "\(path) has no backup\(name.map { " '\($0)'" } ?? "")")
+    private func restoreMember(from path: String, _ name: String?) throws(StartFailure) {
+        let own = BackupFolder.name(of: path)
+        let others = BackupFolder.folders(in: path + "/..").filter {
+            let other = BackupFolder.name(of: $0)
+            return other != own && BackupPart.node(ofFolder: other) != nil
         }
-        // Members that begin together must not do so with backups of different ages: one may have
-        // what another has deleted since.
-        let common = try? choose(from: path + "/..", name)
-        let shared = common?.first { $0.note.node == newest.note.node }
-        let part = parts.first { $0.backup == shared?.backup } ?? newest
-        try checkSpace(for: part.backup.bytes)
-        try BackupFolder.beginRestoring(into: directory)
-        try folder.restore(part.backup, into: directory)
-        try BackupFolder.endRestoring(into: directory)
+        let catalog = BackupCatalog(BackupFolder.parts(in: [path] + others))
+        let choice = try choose(from: path) { () throws(BackupRefusal) in
+            try catalog.chooseForMember(in: own, named: name, isLenient: isLenient)
+        }
+        let part = choice.parts[0]
+        do throws(StorageError) {
+            let (folder, backup) = try open(part, at: path)
+            try checkSpace(for: backup.bytes)
+            try BackupFolder.beginRestoring(into: directory)
+            try folder.restore(backup, into: directory)
+            try BackupFolder.endRestoring(into: directory)
+        } catch {
+            throw failure(error, in: choice, catalog.alternative(to: choice.name, in: own))
+        }
         log.warn(
             "this node begins with a backup",
-            ["node": .integer(part.note.node), "name": .text(part.note.name)])
+            ["node": .integer(part.node ?? 0), "name": .text(choice.name)])
     }
 
     // MARK: All members
 
-    private func restoreAll(from path: String, _ name: String?) throws(StorageError) {
-        let parts = try choose(from: path, name)
+    private func restoreAll(from path: String, _ name: String?) throws(StartFailure) {
+        let catalog = BackupCatalog(BackupFolder.parts(in: BackupFolder.folders(in: path)))
+        let choice = try choose(from: path) { () throws(BackupRefusal) in
+            try catalog.chooseForCluster(named: name, isLenient: isLenient)
+        }
+        do throws(StorageError) {
+            let count = try merge(choice.parts, from: path)
+            log.warn(
+                "this node begins with all data of a cluster's backup",
+                ["members": .integer(count), "name": .text(choice.name)])
+        } catch {
+            throw failure(error, in: choice, catalog.alternative(to: choice.name))
+        }
+    }
+
+    /// Makes a new database of the parts' objects. Returns how many parts could be read.
+    private func merge(_ parts: [BackupPart], from path: String) throws(StorageError) -> Int {
         // All that is kept, and one member's backup beside it.
-        let sizes = parts.map(\.backup.bytes)
+        let sizes = parts.map { UInt64($0.bytes) }
         try checkSpace(for: sizes.reduce(0, +) + (sizes.max() ?? 0))
         try BackupFolder.beginRestoring(into: directory)
         let storage = try RocksDBStorage(options)
         defer { storage.close() }
-        var latest: Topology?
+        var topologies: [Topology] = []
         for part in parts {
-            let topology: Topology
             do throws(StorageError) {
-                topology = try takeOver(part, into: storage)
+                topologies.append(try takeOver(part, at: path + "/" + part.folder, into: storage))
             } catch {
-                guard isLenient, error.isDamage else { throw error }
-                log.error("a member's backup is damaged", ["reason": .text(error.reason)])
-                continue
+                try tolerate(error)
             }
-            if latest.map({ $0.epoch < topology.epoch }) ?? true { latest = topology }
         }
-        guard let latest else { throw .refused(reason: "\(path) has no backup") }
+        guard let latest = topologies.max(by: { $0.epoch < $1.epoch }) else {
+            throw .corrupt(reason: "\(path): no member's part of it can be read")
+        }
         let facts = NodeFacts(storage: storage)
         try facts.permitFounding()
         try facts.store(restored: latest)
         try storage.flush()
         try storage.closeInOrder()
         try BackupFolder.endRestoring(into: directory)
-        log.warn(
-            "this node begins with all data of a cluster's backup",
-            ["members": .integer(parts.count), "name": .text(parts[0].note.name)])
+        return topologies.count
     }
 
-    /// The newest backup that all who were members then have, or that of `name`.
-    private func choose(from path: String, _ name: String?) throws(StorageError) -> [Part] {
-        var all: [Part] = []
-        for folder in BackupFolder.folders(in: path) {
-            all += Self.parts(of: try BackupFolder.open(folder))
-        }
-        guard !all.isEmpty else { throw .refused(reason: "\(path) holds no backup") }
-        var defects: [String] = []
-        var best: [Part] = []
-        // Times are whole seconds, and two backups may be of the same one.
-        all.sort { ($0.backup.time, $0.backup.number) > ($1.backup.time, $1.backup.number) }
-        for newest in all where name == nil || newest.note.name == name {
-            let parts = all.filter {
-                $0.note.name == newest.note.name && $0.note.cluster == newest.note.cluster
-                    && $0.note.epoch == newest.note.epoch
-            }
-            let missing = newest.note.members.filter { member in
-                !parts.contains { $0.note.node == member }
-            }
-            if missing.isEmpty { return parts }
-            if parts.count > best.count { best = parts }
-            let list = missing.map(String.init).joined(separator: ", ")
-            defects.append("'\(newest.note.name)' lacks that of node \(list)")
-        }
-        if isLenient, !best.isEmpty {
-            log.error("members' backups are missing", ["reason": .text(defects[0])])
-            return best
-        }
-        throw .refused(
-            reason: "\(path) has no backup\(name.map { " '\($0)'" } ?? "") of all members"
-                + (defects.first.map { ": \($0) ('--recover yes' goes on without)" } ?? ""))
-    }
-
-    private static func parts(of folder: BackupFolder) -> [Part] {
-        folder.backups.compactMap { backup in
-            BackupNote(backup.note).map { Part(folder: folder, backup: backup, note: $0) }
-        }
-    }
-
-    /// Adds what a member had to what is there, and returns what it went by.
+    /// Merges a member's objects into `storage`, and returns the member's topology.
     private func takeOver(
-        _ part: Part, into storage: RocksDBStorage
+        _ part: BackupPart, at path: String, into storage: RocksDBStorage
     ) throws(StorageError) -> Topology {
+        let (folder, backup) = try open(part, at: path)
         var options = options
         options.directory = BackupFolder.workspace(in: directory) + "/member"
-        try part.folder.extract(part.backup, to: options.directory)
+        try folder.extract(backup, to: options.directory)
         let source = try RocksDBStorage(options)
         defer { source.close() }
         let facts = NodeFacts(storage: source)
         guard let topology = try facts.topology() else {
-            throw .corrupt(reason: "\(part.folder.path): does not say of which cluster it is")
+            throw .corrupt(reason: "\(path): the backup has no topology")
         }
         _ = try facts.finishFlush(topology.partitioning)
         var keys = 0
-        try Self.forEachObject(in: source) { (records: [Record]) throws(StorageError) in
+        try forEachObject(in: source, of: path) { (records: [Record]) throws(StorageError) in
             var batch = WriteBatch()
             for record in records {
                 var own: [UInt8]?
@@ -203,44 +215,53 @@ struct Restoration {
             }
             keys += records.count
             guard try storage.write(batch, mayStall: true) == .written else {
-                throw .full(reason: "\(part.folder.path) does not fit in")
+                throw .full(reason: "\(path) does not fit in")
             }
         }
         log.info(
             "a member's data is taken over",
-            ["node": .integer(part.note.node), "records": .integer(keys)])
+            ["node": .integer(part.node ?? 0), "records": .integer(keys)])
         return topology
     }
 
-    /// Hands on all objects, those too that were kept for others: some at a time.
-    private static func forEachObject(
-        in source: RocksDBStorage, _ body: ([Record]) throws(StorageError) -> Void
+    /// Calls `body` with batches of all objects, including those held as hints for other nodes.
+    /// A batch never has two records of one key.
+    private func forEachObject(
+        in source: RocksDBStorage, of path: String, _ body: ([Record]) throws(StorageError) -> Void
     ) throws(StorageError) {
-        let limits = ScanLimits(entriesMax: .max, bytesMax: stepBytes)
-        for (family, first) in [(Family.objects, []), (.hints, HintRecord.accountsEnd)] {
-            var start: [UInt8]? = first
+        let limits = ScanLimits(entriesMax: .max, bytesMax: Self.stepBytes)
+        for family in [Family.objects, .hints] {
+            var start: [UInt8]? = []
             while let from = start {
-                var records: [Record] = []
-                let end = try source.scan(family, from: from, to: nil, limits: limits) {
-                    key, value in
+                var batches: [[Record]] = [[]]
+                var damage: StorageError?
+                let end = try source.scanReadable(
+                    family, from: from, to: nil, limits: limits,
+                    skipped: { _, _, error in damage = error }
+                ) { key, value in
                     let record = Record(
                         key: RecordReading.copy(of: key), value: RecordReading.copy(of: value))
-                    if let object = family == .hints ? object(hintedBy: record) : record {
-                        records.append(object)
+                    do throws(DecodingError) {
+                        guard let object = try BackupFolder.object(in: family, record) else {
+                            return true
+                        }
+                        // Hints for the next node start over at the lowest key.
+                        if let last = batches.last?.last,
+                            !last.key.lexicographicallyPrecedes(object.key)
+                        {
+                            batches.append([])
+                        }
+                        batches[batches.count - 1].append(object)
+                    } catch {
+                        damage = .corrupt(reason: "\(path): a record cannot be decoded: \(error)")
                     }
                     return true
                 }
-                try body(records)
+                if let damage { try tolerate(damage) }
+                for batch in batches { try body(batch) }
                 if case .more(let next) = end { start = next } else { start = nil }
             }
         }
-    }
-
-    private static func object(hintedBy hint: Record) -> Record? {
-        guard let key = try? HintRecord.parseKey(hint.key),
-            let (_, record) = try? HintRecord.parseValue(hint.value)
-        else { return nil }
-        return Record(key: RecordKey.head(of: key), value: record)
     }
 
     private func checkSpace(for bytes: UInt64) throws(StorageError) {

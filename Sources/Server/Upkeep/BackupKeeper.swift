@@ -1,4 +1,5 @@
 internal import Admin
+internal import Backups
 internal import Essentials
 internal import Logging
 internal import Membership
@@ -52,7 +53,7 @@ final class BackupKeeper: Sendable {
             throw .refused("a backup in the data directory would be lost with it")
         }
         var report = BackupReport(node: node)
-        report.folder = "\(order.directory)/node-\(node)"
+        report.folder = order.directory + "/" + BackupPart.folder(ofNode: order.node ?? node)
         switch order.task {
         case .make(let name):
             report.state = .copying
@@ -60,7 +61,7 @@ final class BackupKeeper: Sendable {
         case .check(let name):
             report.state = .checking
             report.name = name ?? ""
-        case .drop, .keep, .list: report.state = .checking
+        case .drop, .dropNumber, .keep, .checkNumber, .list: report.state = .checking
         }
         let begun = report
         let isFree = state.withLock { state in
@@ -68,7 +69,7 @@ final class BackupKeeper: Sendable {
             state = State(report: begun, begunNs: SystemClock.monotonicNs())
             return true
         }
-        guard isFree, thread.submit({ [self] in carryOut(order.task, in: begun.folder) }) else {
+        guard isFree, thread.submit({ [self] in carryOut(order, in: begun.folder) }) else {
             throw .unavailable(
                 "node \(node) is at another backup: wait for it, or end it by 'martletctl backup "
                     + "--stop'")
@@ -76,7 +77,7 @@ final class BackupKeeper: Sendable {
         return begun
     }
 
-    /// Copying ends soon; what is looked at is read to its end.
+    /// Copying ends soon; a check ends once it has read the files' checksums.
     func stop(_ reason: String = "it was stopped") -> BackupReport {
         state.withLock { $0.stopReason = reason }
         return report
@@ -91,16 +92,22 @@ final class BackupKeeper: Sendable {
 
     // MARK: On its thread
 
-    private func carryOut(_ task: BackupOrder.Task, in path: String) {
+    private func carryOut(_ order: BackupOrder, in path: String) {
         var backups: [BackupReport.Backup] = []
+        var parts: [BackupPart]?
         var reason: String?
         do throws(StorageError) {
-            let folder = try perform(task, in: path)
-            backups = folder.backups.map { backup in
+            backups = (try perform(order, in: path)?.backups ?? []).map { backup in
                 let note = BackupNote(backup.note)
                 return BackupReport.Backup(
                     name: note?.name ?? "", time: backup.time, epoch: note?.epoch ?? 0,
                     files: backup.files, bytes: Int(clamping: backup.bytes))
+            }
+            if order.task == .list {
+                parts = BackupFolder.parts(
+                    in: BackupFolder.folders(in: order.directory).filter {
+                        BackupPart.node(ofFolder: BackupFolder.name(of: $0)) != nil
+                    })
             }
         } catch {
             reason = state.withLock { $0.stopReason } ?? error.reason
@@ -114,72 +121,108 @@ final class BackupKeeper: Sendable {
             state.report.state = reason == nil ? .done : .failed
             state.report.reason = reason
             state.report.backups = backups
+            state.report.parts = parts
         }
     }
 
+    /// Returns the folder; nil if there is none to list, as on a member that has joined since.
     private func perform(
-        _ task: BackupOrder.Task, in path: String
-    ) throws(StorageError) -> BackupFolder {
-        switch task {
-        case .make(let name):
-            let folder = try BackupFolder.openToAdd(path)
-            try make(name, in: folder)
-            return folder
-        case .drop(let name):
-            let folder = try BackupFolder.openToAdd(path)
-            try checkOwner(of: folder)
-            try folder.remove(try find(name, in: folder))
-            return folder
-        case .keep(let count):
-            let folder = try BackupFolder.openToAdd(path)
-            try checkOwner(of: folder)
-            try folder.keep(count)
-            return folder
-        case .list: return try BackupFolder.open(path)
-        case .check(let name):
-            let folder = try BackupFolder.open(path)
-            guard folder.damagedCount == 0 else {
-                throw .corrupt(
-                    reason: "\(path): \(folder.damagedCount) of its backups lack files")
+        _ order: BackupOrder, in path: String
+    ) throws(StorageError) -> BackupFolder? {
+        func openToRemove() throws(StorageError) -> BackupFolder {
+            guard BackupFolder.isThere(in: path) else {
+                throw .refused(reason: "\(path) has no backup")
             }
-            try folder.check(try find(name, in: folder))
+            let folder = try BackupFolder.openToAdd(path)
+            try checkOwner(of: folder, is: order.node ?? node)
             return folder
         }
+        let folder: BackupFolder
+        switch order.task {
+        case .make(let name):
+            folder = try BackupFolder.openToAdd(path)
+            try make(name, in: folder)
+        case .drop(let name):
+            folder = try openToRemove()
+            try folder.remove(try find(name, in: folder))
+        case .dropNumber(let number):
+            folder = try openToRemove()
+            for backup in folder.all where backup.number == number { try folder.remove(backup) }
+        case .keep(let count):
+            guard BackupFolder.isThere(in: path) else { return nil }
+            folder = try openToRemove()
+            try folder.keep(count)
+        case .list:
+            guard BackupFolder.isThere(in: path) else { return nil }
+            folder = try BackupFolder.open(path)
+        case .check(let name):
+            folder = try BackupFolder.open(path)
+            try verify(try find(name, in: folder), in: folder)
+        case .checkNumber(let number):
+            folder = try BackupFolder.open(path)
+            try verify(try folder.backup(numbered: number), in: folder)
+        }
+        return folder
     }
 
+    /// The newest of that name, or the newest of all, even if it is damaged.
     private func find(
         _ name: String?, in folder: BackupFolder
     ) throws(StorageError) -> Backup {
-        let found = folder.backups.last { name == nil || BackupNote($0.note)?.name == name }
+        let found = folder.all.last { name == nil || BackupNote($0.note)?.name == name }
         if let found { return found }
         throw .refused(reason: "\(folder.path) has no backup" + (name.map { " '\($0)'" } ?? ""))
     }
 
-    /// Only this node's own backups are added to, or removed.
-    private func checkOwner(of folder: BackupFolder) throws(StorageError) {
-        let cluster = services.reachability.current.topology.clusterID.description
-        for backup in folder.backups {
-            guard let note = BackupNote(backup.note), note.cluster == cluster, note.node == node
-            else { throw .refused(reason: "\(folder.path) has backups of another cluster") }
+    private func verify(
+        _ backup: Backup, in folder: BackupFolder, madeOf source: RocksDBStorage? = nil
+    ) throws(StorageError) {
+        try folder.verify(backup, madeOf: source) { () throws(StorageError) in
+            if let reason = state.withLock({ $0.stopReason }) { throw .refused(reason: reason) }
         }
     }
 
-    /// What partitions a member has given up is only with the one that has got them: so backups of
-    /// several members are whole together if none of them has gone on to another topology.
+    /// A folder is changed only if it belongs to that member of this cluster.
+    private func checkOwner(of folder: BackupFolder, is owner: Int) throws(StorageError) {
+        let cluster = services.reachability.current.topology.clusterID.description
+        for backup in folder.backups {
+            guard let note = BackupNote(backup.note) else {
+                throw .refused(
+                    reason: "\(folder.path)/meta/\(backup.number) is corrupt or was not written "
+                        + "by this release: remove that file, or use another directory")
+            }
+            guard note.cluster == cluster, note.node == owner else {
+                throw .refused(reason: "\(folder.path) has backups of another cluster")
+            }
+        }
+    }
+
+    /// A partition that has moved is only with its new replicas, so the backups of several members
+    /// are complete together only if all were made under one topology.
     private func make(_ name: String, in folder: BackupFolder) throws(StorageError) {
         let topology = services.reachability.current.topology
-        let note = BackupNote(name: name, node: node, topology)
-        try checkOwner(of: folder)
-        guard !folder.backups.contains(where: { BackupNote($0.note)?.name == name }) else {
+        let note = BackupNote(
+            name: name, cluster: topology.clusterID.description, node: node, epoch: topology.epoch,
+            members: topology.activeMembers.map { Int($0.number.rawValue) })
+        try checkOwner(of: folder, is: node)
+        guard !folder.parts.contains(where: { $0.note?.name == name }) else {
             throw .refused(reason: "\(folder.path) has a backup '\(name)' already")
         }
         let pace = Pace()
-        try folder.add(storage, note: note.text) { [self] bytes in
+        try folder.add(storage, note: note.json.text) { [self] bytes in
             goesOn(bytes, pace, folder.path)
         }
-        guard services.reachability.current.topology.epoch == topology.epoch else {
-            try folder.remove(try find(name, in: folder))
-            throw .refused(reason: "members or partitions have changed meanwhile: make it again")
+        let backup = try find(name, in: folder)
+        do throws(StorageError) {
+            guard services.reachability.current.topology.epoch == topology.epoch else {
+                throw .refused(
+                    reason: "members or partitions have changed meanwhile: make it again")
+            }
+            // Copying notices neither a corrupt block nor a corrupt file of an earlier backup.
+            try verify(backup, in: folder, madeOf: storage)
+        } catch {
+            try folder.remove(backup)
+            throw error
         }
     }
 

@@ -1,0 +1,119 @@
+internal import Essentials
+
+/// Why no backup can be restored or checked as asked.
+public struct BackupRefusal: Error, Equatable, Sendable {
+    public let reason: String
+    /// Whether a lenient restore would proceed with the parts that are left.
+    public let isPartlyRestorable: Bool
+}
+
+/// The parts that a restore reads.
+public struct BackupChoice: Equatable, Sendable {
+    public let name: String
+    /// Intact as far as the catalog knows; never empty.
+    public let parts: [BackupPart]
+    /// What is missing from the set, if the restore proceeds without it.
+    public let defect: String?
+}
+
+/// Restore and check take the newest backup or the named one. Neither ever falls back to an older
+/// one: that loses writes, so the operator has to ask for it by name.
+extension BackupCatalog {
+    /// The backup of all members, to restore as a new cluster or to check.
+    ///
+    /// - Parameter isLenient: whether to accept a set that lacks some members.
+    public func chooseForCluster(
+        named name: String?, isLenient: Bool = false
+    ) throws(BackupRefusal) -> BackupChoice {
+        guard let set = sets.last(where: { name == nil || $0.name == name }) else {
+            throw Self.absence(of: name)
+        }
+        let parts = set.intactParts
+        if let defect = set.defect, !isLenient || parts.isEmpty {
+            throw BackupRefusal(
+                reason: defect + alternative(to: set.name), isPartlyRestorable: !parts.isEmpty)
+        }
+        return BackupChoice(name: set.name ?? "", parts: parts, defect: set.defect)
+    }
+
+    /// The backup in one member's folder.
+    ///
+    /// Members that are restored together must use the same backup, or keys deleted between two
+    /// backups return. So the newest is also refused if it is missing from another member's folder
+    /// in the catalog, unless it is named or `isLenient` is set. Folders that are not in the
+    /// catalog may be on other machines.
+    public func chooseForMember(
+        in folder: String, named name: String?, isLenient: Bool = false
+    ) throws(BackupRefusal) -> BackupChoice {
+        let own = sets.flatMap(\.found).filter { $0.folder == folder }
+        guard let node = own.compactMap(\.note).last?.node ?? BackupPart.node(ofFolder: folder)
+        else { throw Self.absence(of: name) }
+        let cluster = own.compactMap(\.note).last?.cluster
+        let newest = sets.last { set in
+            // A copy under another name is expected to lag behind the member's own folder.
+            let isOwed =
+                folder == BackupPart.folder(ofNode: node) && set.note != nil
+                && set.note?.cluster == cluster && set.members.contains(node)
+            return (set.number(in: folder) != nil || isOwed) && (name == nil || set.name == name)
+        }
+        guard let set = newest else { throw Self.absence(of: name) }
+        let part = set.found.first { $0.folder == folder }
+        guard let part, part.damage == nil else {
+            let defect = part?.damage.map { "is damaged in \(folder): \($0)" }
+            throw BackupRefusal(
+                reason: "\(set.title) \(defect ?? "is missing from \(folder)")"
+                    + alternative(to: set.name, in: folder),
+                isPartlyRestorable: false)
+        }
+        let visible = sets.flatMap(\.found).compactMap(\.node)
+        let isLackingElsewhere = set.members.contains { member in
+            visible.contains(member) && !set.intactParts.contains { $0.node == member }
+        }
+        let defect = isLackingElsewhere ? set.defect : nil
+        if let defect, name == nil, !isLenient {
+            throw BackupRefusal(
+                reason: defect + alternative(to: set.name), isPartlyRestorable: true)
+        }
+        return BackupChoice(name: set.name ?? "", parts: [part], defect: defect)
+    }
+
+    /// A clause for an error message that names the newest other backup without known damage.
+    ///
+    /// - Parameter folder: if given, only the part in this folder has to be intact.
+    public func alternative(to name: String?, in folder: String? = nil) -> String {
+        let other = sets.last { set in
+            guard set.name != name else { return false }
+            guard let folder else { return set.defect == nil }
+            return set.found.contains { $0.folder == folder && $0.damage == nil }
+        }
+        guard let other = other?.name else { return "; there is no other complete backup" }
+        return "; the newest other complete backup is '\(other)', which is used only if named"
+    }
+
+    private static func absence(of name: String?) -> BackupRefusal {
+        BackupRefusal(
+            reason: name.map { "it has no backup '\($0)'" } ?? "it holds no backup",
+            isPartlyRestorable: false)
+    }
+
+    /// What to remove, oldest first, so that a cluster's newest `count` complete backups remain.
+    ///
+    /// Incomplete backups do not count, and stay until they are older than all that are kept.
+    /// Backups of other clusters and copies of folders are left alone.
+    ///
+    /// - Precondition: `count` is at least 1.
+    public func obsoleteParts(keeping count: Int, of cluster: String) -> [BackupPart] {
+        invariant(count > 0, "at least one backup is kept")
+        let complete = sets.indices.filter {
+            sets[$0].note?.cluster == cluster && sets[$0].defect == nil
+        }
+        guard complete.count >= count else { return [] }
+        let folders = Set(
+            sets.filter { $0.note?.cluster == cluster }.flatMap(\.found).map(\.folder))
+        return sets[..<complete[complete.count - count]].flatMap(\.found).filter { part in
+            let isOfCluster =
+                part.note.map { $0.cluster == cluster } ?? folders.contains(part.folder)
+            return isOfCluster && BackupPart.node(ofFolder: part.folder) != nil
+        }
+    }
+}
