@@ -17,6 +17,8 @@ import Testing
     @Test func `every command on data has a function`() async throws {
         var names: Set<String> = []
         for item in CommandCase.all { names.insert(try await item.spec().name) }
+        for words in CommandCase.all.map({ $0.words.split(separator: " ") })
+        where words[0] == "DGLOBAL" { names.insert(words[1].lowercased()) }
         for spec in CommandTable.all.flatMap({ $0.subcommands.isEmpty ? [$0] : $0.subcommands })
         where [.string, .bitmap, .generic, .martlet].contains(spec.group) {
             // The client says the first two by itself.

@@ -41,7 +41,8 @@ import Testing
         await #expect(throws: ClientError.self) { try await client.flushall() }
         #expect(
             recorder.texts == [
-                "DCALL W ALL ONCE t UNTIL 99 DO INCRBY k 1", "DCALL W ALL DO GET k", "DBSIZE",
+                "DCALL W ALL ONCE t UNTIL 99 DO INCRBY k 1", "DCALL W ALL DO GET k",
+                "DGLOBAL DBSIZE",
             ])
     }
 

@@ -36,7 +36,7 @@ public enum CommandID: UInt8, Sendable, CaseIterable {
     case multi, exec, discard, watch, unwatch
     // Martlet's own.
     case dynamoGet, dynamoPut, dynamoDelete, dynamoExport, dynamoImport, dynamoCall, consistency,
-        ringWatch
+        ringWatch, dynamoGlobal
     // Between nodes only: the parts of plans that no client command stands for.
     case readEntry, deleteUnchanged, version, transact
 }

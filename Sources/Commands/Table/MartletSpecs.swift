@@ -54,6 +54,12 @@ enum MartletSpecs {
             categories: [.fast],
             complexity: "O(N) where N is the number of members",
             summary: "Be told by a push message when CLUSTER SLOTS may have changed"),
+        CommandSpec(
+            .dynamoGlobal, "dglobal", arity: -2, group: .martlet, since: "0.1.0",
+            flags: [.readonly],
+            categories: [.keyspace, .read, .slow, .dangerous],
+            complexity: "That of the command",
+            summary: "Run SCAN, KEYS, RANDOMKEY or DBSIZE over all slots, also in cluster mode"),
     ]
 
     /// Sent by nodes only, never listed: the steps of plans that no client command stands for.

@@ -25,7 +25,7 @@ public struct KeyScan: AsyncSequence, Sendable {
         public mutating func next() async throws -> Key? {
             // A page may be empty, with others behind it.
             while page.isEmpty, let cursor {
-                let reply = try await client.read(["SCAN", cursor] + options)
+                let reply = try await client.readAllKeys(["SCAN", cursor] + options)
                 let parts = try reply.items()
                 guard parts.count == 2 else { throw reply.unexpected("no page") }
                 let next = try parts[0].existingValue(Key.self)

@@ -62,14 +62,14 @@ extension Martlet {
     }
 
     public func randomkey() async throws -> Key? {
-        try await read(["RANDOMKEY"]).value(Key.self)
+        try await readAllKeys(["RANDOMKEY"]).value(Key.self)
     }
 
     /// All keys that match, at once: for few. `scan` brings them by and by.
     ///
     /// - Parameter pattern: `*` stands for any text, `?` for one byte, `[a-c]` for one of several.
     public func keys(_ pattern: String = "*") async throws -> [Key] {
-        try await read(["KEYS", pattern]).values(Key.self).compactMap(\.self)
+        try await readAllKeys(["KEYS", pattern]).values(Key.self).compactMap(\.self)
     }
 
     // MARK: Whole values
@@ -118,7 +118,7 @@ extension Martlet {
     // MARK: Everything
 
     /// How many keys there are, about.
-    public func dbsize() async throws -> Int { try await read(["DBSIZE"]).integer() }
+    public func dbsize() async throws -> Int { try await readAllKeys(["DBSIZE"]).integer() }
 
     /// Deletes everything that was there before, where the nodes' setting `flush` allows it.
     public func flushall() async throws {

@@ -9,7 +9,8 @@ extension Martlet {
     /// nothing, `isRead`, is sent again when an answer does not come.
     ///
     /// Commands that change what a connection means, such as `MULTI` or `CONSISTENCY`, are refused:
-    /// connections are shared by all calls.
+    /// connections are shared by all calls. `SCAN`, `KEYS`, `RANDOMKEY` and `DBSIZE` cover the
+    /// whole cluster, also in cluster mode.
     public func command(
         _ words: any StoredValue..., on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
@@ -21,6 +22,9 @@ extension Martlet {
         words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
         try Self.checkShareable(words.map(\.storedBytes))
+        if Self.commandsOnAllKeys.contains(Keyword(words[0].storedBytes)) {
+            return Response(try await readAllKeys(words))
+        }
         let reply = try await isRead ? read(words, on: key) : write(words, on: key)
         return Response(reply)
     }

@@ -44,7 +44,8 @@ public struct Pipeline: Sendable {
 
     public mutating func del(_ key: Key) { append(Self.names.del, key) }
 
-    /// Any other command, as ``Martlet/command(words:on:isRead:)`` takes it.
+    /// Any other command, as ``Martlet/command(words:on:isRead:)`` takes it. In cluster mode,
+    /// put `DGLOBAL` before `SCAN`, `KEYS`, `RANDOMKEY` and `DBSIZE`: they are sent as they are.
     public mutating func command(
         words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
     ) throws {

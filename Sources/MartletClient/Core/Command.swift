@@ -29,6 +29,12 @@ struct Command: Sendable {
         self.isRead = isRead
     }
 
+    /// A read of all keys of the cluster. It keeps the name of the command behind `DGLOBAL`.
+    init(global words: [[UInt8]]) {
+        bytes = Self.encode([Array("DGLOBAL".utf8)] + words)
+        (slot, node, isRead, firstWord) = (nil, nil, true, words.first ?? [])
+    }
+
     init(pipeline bytes: [UInt8], count: Int, node: Endpoint?, isRead: Bool) {
         self.bytes = bytes
         self.node = node

@@ -32,13 +32,13 @@ final class KeyReader {
     /// Reads the page of `scan` that begins with its first position, as a connection that asks for
     /// `wanted` reads keys.
     ///
-    /// Where cluster clients ask every master and put the answers together, each key is to be told
-    /// of by one node: this one shows those that it speaks for.
+    /// - Parameter runs: the only positions to read, ascending; nil for all.
     func read(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, done: @escaping (ScanAnswer) -> Void
+        _ scan: KeyScan, within runs: [ClosedRange<Position>]?, _ wanted: ConsistencyOverride,
+        done: @escaping (ScanAnswer) -> Void
     ) {
-        guard host.configuration.isClusterMode else { return readAll(scan, wanted, done: done) }
-        readLed(scan, wanted, found: [], runsLeft: Self.runsMax, done: done)
+        guard let runs else { return readAll(scan, wanted, done: done) }
+        read(scan, within: runs, wanted, found: [], runsLeft: Self.runsMax, done: done)
     }
 
     /// Up to where the first replica's page ends.
@@ -57,11 +57,12 @@ final class KeyReader {
     }
 
     /// - Parameter found: in the runs before.
-    private func readLed(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, found: [[UInt8]], runsLeft: Int,
-        done: @escaping (ScanAnswer) -> Void
+    private func read(
+        _ scan: KeyScan, within runs: [ClosedRange<Position>], _ wanted: ConsistencyOverride,
+        found: [[UInt8]], runsLeft: Int, done: @escaping (ScanAnswer) -> Void
     ) {
-        guard let run = ledRun(in: scan.positions) else {
+        guard let run = runs.first(where: scan.positions.overlaps)?.clamped(to: scan.positions)
+        else {
             var page = KeyScan.Page()
             page.keys = found
             return done(.page(page))
@@ -82,24 +83,8 @@ final class KeyReader {
             }
             var rest = scan
             rest.positions = next...scan.positions.upperBound
-            readLed(rest, wanted, found: page.keys, runsLeft: runsLeft - 1, done: done)
+            read(rest, within: runs, wanted, found: page.keys, runsLeft: runsLeft - 1, done: done)
         }
-    }
-
-    /// The first positions that this node speaks for, up to where another does.
-    private func ledRun(in positions: ClosedRange<Position>) -> ClosedRange<Position>? {
-        let partitioning = host.topology.partitioning
-        let last = partitioning.partition(of: positions.upperBound)
-        var partition = partitioning.partition(of: positions.lowerBound)
-        while !leads(partition) {
-            guard partition < last else { return nil }
-            partition = partitioning.partition(after: partition)
-        }
-        let start = max(positions.lowerBound, partitioning.positions(of: partition).lowerBound)
-        while partition < last, leads(partitioning.partition(after: partition)) {
-            partition = partitioning.partition(after: partition)
-        }
-        return start...min(partitioning.positions(of: partition).upperBound, positions.upperBound)
     }
 
     /// Whether this node speaks for the partition's keys.
@@ -162,10 +147,10 @@ final class KeyReader {
     // MARK: Numbers of keys
 
     /// What the members together have counted; this node alone where cluster clients add up
-    /// themselves.
-    func count(_ done: @escaping (KeyCount) -> Void) {
+    /// themselves, unless `isGlobal` is set.
+    func count(isGlobal: Bool = false, _ done: @escaping (KeyCount) -> Void) {
         host.countHeld { [weak self] own in
-            guard let self, !host.configuration.isClusterMode else { return done(own) }
+            guard let self, isGlobal || !host.configuration.isClusterMode else { return done(own) }
             askMembers(own, done)
         }
     }
@@ -185,9 +170,9 @@ final class KeyReader {
     }
 
     /// How many keys that are, for a client.
-    func estimate(_ count: KeyCount) -> KeyCount.Estimate {
+    func estimate(_ count: KeyCount, isGlobal: Bool = false) -> KeyCount.Estimate {
         let all =
-            host.configuration.isClusterMode
+            host.configuration.isClusterMode && !isGlobal
             ? count.partitionsHeld : host.topology.partitioning.count
         return count.estimate(partitions: all)
     }

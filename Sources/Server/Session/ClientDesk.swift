@@ -34,6 +34,7 @@ final class ClientDesk {
     let longCommands = LongCommands()
     let turns = Turns()
     let pause = ClientPause()
+    private var lastSlotMap: SlotMap?
     private(set) lazy var pauseTimer = Timer(loop: loop) { [unowned self] in pause.end() }
 
     init(
@@ -59,6 +60,13 @@ final class ClientDesk {
         self.rules = rules
         hasKeyspaces = rules.dependsOnKey
         rulesGeneration += 1
+    }
+
+    /// The current one; nil outside cluster mode.
+    func slotMap() -> SlotMap? {
+        guard configuration.isClusterMode else { return nil }
+        if lastSlotMap?.source != RingWatch(host) { lastSlotMap = SlotMap(host) }
+        return lastSlotMap
     }
 
     /// Brings a reply to the session that waits for it.

@@ -90,6 +90,7 @@ extension ClientSession {
             return answer(
                 .error("ERR this command takes at most \(Self.argumentBytesMax) bytes"))
         }
+        if id == .command { slotMap.isRouting = true }
         if let reply = CommandTable.reply(to: id, arguments) { return answer(reply) }
         SessionCommands.carryOut(id, arguments, for: self)
     }

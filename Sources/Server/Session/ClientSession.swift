@@ -85,6 +85,7 @@ final class ClientSession: StreamHandler {
     /// What the client has asked for its connection, and what that comes to.
     var quorums: SessionQuorums
     var ringWatch: RingWatch?
+    var slotMap: ClientSlotMap
 
     enum ReplyMode { case on, off, skipNext, skipThis }
 
@@ -104,7 +105,7 @@ final class ClientSession: StreamHandler {
         parser = RequestParser(limits: Self.limits(configuration, isRestricted: !isAuthenticated))
         pending = PendingReplies(firstSequence: firstSequence)
         lastActiveNs = desk.loop.now.monotonicNs
-        quorums = SessionQuorums(desk)
+        (quorums, slotMap) = (SessionQuorums(desk), ClientSlotMap(desk.slotMap()))
         info = ClientInfo(id: desk.node.clients.nextID(), now: desk.loop.now)
         guard let stream = try? TCPStream(socket, loop: desk.loop, handler: self) else {
             return nil

@@ -132,10 +132,10 @@ extension CommandCase {
         CommandCase("COPY k l REPLACE", .integer(1), true) {
             try await $0.copy("k", to: "l", isReplacing: true)
         },
-        CommandCase("RANDOMKEY", .bulk("k"), "k" as Key) { try await $0.randomkey() },
-        CommandCase("KEYS *", .array([.bulk("k")]), ["k"] as [Key]) { try await $0.keys() },
+        CommandCase("DGLOBAL RANDOMKEY", .bulk("k"), "k" as Key) { try await $0.randomkey() },
+        CommandCase("DGLOBAL KEYS *", .array([.bulk("k")]), ["k"] as [Key]) { try await $0.keys() },
         CommandCase(
-            "SCAN 0 COUNT 1000 MATCH a* TYPE string",
+            "DGLOBAL SCAN 0 COUNT 1000 MATCH a* TYPE string",
             .array([.bulk("0"), .array([.bulk("a")])]), ["a"] as [Key]
         ) {
             var keys: [Key] = []
@@ -153,7 +153,7 @@ extension CommandCase {
             try await $0.objectIdletime("k")
         },
         CommandCase("OBJECT FREQ k", .integer(2), 2) { try await $0.objectFreq("k") },
-        CommandCase("DBSIZE", .integer(2), 2) { try await $0.dbsize() },
+        CommandCase("DGLOBAL DBSIZE", .integer(2), 2) { try await $0.dbsize() },
         CommandCase("FLUSHALL") { try await $0.flushall() },
         CommandCase("PING") { try await $0.ping() },
     ]

@@ -11,9 +11,10 @@ struct ClusterCommands: CommandHandler {
     let session: ClientSession
 
     static let handlers: Handlers = [
-        .clusterSlots: { group, _ in group.answer(group.view.slotsReply) },
-        .clusterShards: { group, _ in group.answer(group.view.shardsReply) },
-        .clusterNodes: { group, _ in group.answer(.verbatim(Array(group.view.nodesText.utf8))) },
+        .clusterSlots: { group, _ in group.answer(group.fetchMap().slotsReply) },
+        .clusterShards: { group, _ in group.answer(group.fetchMap().shardsReply) },
+        .clusterNodes: { group, _ in group.answer(.verbatim(Array(group.fetchMap().nodesText.utf8)))
+        },
         .clusterInfo: { group, _ in group.answer(.verbatim(Array(group.view.infoText.utf8))) },
         .clusterMyID: { group, _ in group.answer(group.ownID) },
         // No two nodes have the same slots.
@@ -47,6 +48,12 @@ struct ClusterCommands: CommandHandler {
         desk.host.keyReader.readSlot(command, arguments, isForwarded: false) { [weak session] in
             session?.complete(sequence, $0)
         }
+    }
+
+    /// The view, for a reply from which the client learns the slot map.
+    private func fetchMap() -> ClusterView {
+        session.slotMap.noteFetched(desk.slotMap())
+        return view
     }
 
     private var view: ClusterView {

@@ -8,17 +8,52 @@ internal import Settings
 
 /// Commands about many keys that read them in the order of their positions: SCAN, KEYS, RANDOMKEY,
 /// DBSIZE. `KeyWalk` says what is read for each.
+///
+/// In cluster mode they cover the slots of which this node is the master, because cluster clients
+/// combine the answers of all masters. Behind `DGLOBAL` they always cover all slots.
 struct ScanCommands: CommandHandler {
     let session: ClientSession
 
     static let handlers: Handlers = [
-        .scan: { $0.scan($1) },
-        .keys: { $0.listKeys($1) },
-        .randomKey: { group, _ in group.pickRandomKey() },
-        .dbSize: { group, _ in group.countKeys() },
+        .scan: { $0.run(.scan, $1, $0.desk.slotMap()) },
+        .keys: { $0.run(.keys, $1, $0.desk.slotMap()) },
+        .randomKey: { $0.run(.randomKey, $1, $0.desk.slotMap()) },
+        .dbSize: { $0.run(.dbSize, $1, $0.desk.slotMap()) },
+        .dynamoGlobal: { $0.runGlobally(Array($1.dropFirst())) },
     ]
 
-    private func scan(_ arguments: [[UInt8]]) {
+    /// Cluster clients fetch the slot map again after an error with this code.
+    private static let staleMap = Reply.error(
+        "CLUSTERDOWN the cluster has a new master: fetch the slot map and repeat the command")
+    private static let notGlobal = Reply.error("ERR DGLOBAL takes SCAN, KEYS, RANDOMKEY or DBSIZE")
+
+    private func runGlobally(_ words: [[UInt8]]) {
+        switch Commands.Invocation.interpret(arguments: words) {
+        case .session(let id, let arguments) where [.scan, .keys, .randomKey, .dbSize].contains(id):
+            run(id, arguments, nil)
+        case .failure(let reply) where Self.isGlobal(words[0]): answer(reply)
+        case .session, .failure, .key, .plan: answer(Self.notGlobal)
+        }
+    }
+
+    private static func isGlobal(_ name: [UInt8]) -> Bool {
+        ["scan", "keys", "randomkey", "dbsize"].contains(Keyword(name))
+    }
+
+    /// - Parameter map: nil to cover all slots.
+    private func run(_ id: CommandID, _ arguments: [[UInt8]], _ map: SlotMap?) {
+        if id == .scan { return scan(arguments, map) }
+        if id == .randomKey { return pickRandomKey(map) }
+        guard !isStale(map, beginsScan: false) else { return answer(Self.staleMap) }
+        if id == .keys { listKeys(arguments, map) } else { countKeys(isGlobal: map == nil) }
+    }
+
+    private func isStale(_ map: SlotMap?, beginsScan: Bool) -> Bool {
+        guard let map else { return false }
+        return session.slotMap.takeStaleness(map, at: desk.host.number, beginsScan: beginsScan)
+    }
+
+    private func scan(_ arguments: [[UInt8]], _ map: SlotMap?) {
         let request: ScanRequest
         do throws(CommandFailure) {
             request = try ScanRequest(arguments: arguments)
@@ -28,40 +63,47 @@ struct ScanCommands: CommandHandler {
         guard let scan = KeyScan(request) else {
             return answer(ScanAnswer.page(KeyScan.Page()).reply)
         }
-        begin(.page(scan))
+        let begins = request.cursor == 0
+        if begins, isStale(map, beginsScan: true) { return answer(Self.staleMap) }
+        begin(.page(scan), within: map.map { session.slotMap.positions($0, beginsScan: begins) })
     }
 
-    private func listKeys(_ arguments: [[UInt8]]) {
+    private func listKeys(_ arguments: [[UInt8]], _ map: SlotMap?) {
         let glob = Glob(arguments[1])
         guard glob.isBounded else { return answer(.error(Glob.tooLong.text)) }
-        begin(.list(matching: glob, bytesMax: desk.configuration.clientOutputBytesMax))
+        begin(
+            .list(matching: glob, bytesMax: desk.configuration.clientOutputBytesMax),
+            within: map?.own)
     }
 
-    private func pickRandomKey() {
+    private func pickRandomKey(_ map: SlotMap?) {
         var random = SeededRandom.fromSystem()
-        begin(.first(from: Position(rawValue: random.next())))
+        begin(.first(from: Position(rawValue: random.next())), within: map?.own)
     }
 
     /// One walk, which many closures go on with: what it has found is not copied.
     private final class Walking {
         var walk: KeyWalk
+        /// Nil for all positions.
+        let runs: [ClosedRange<Position>]?
         let sequence: UInt32
 
-        init(_ walk: KeyWalk, _ sequence: UInt32) {
+        init(_ walk: KeyWalk, _ runs: [ClosedRange<Position>]?, _ sequence: UInt32) {
             self.walk = walk
+            self.runs = runs
             self.sequence = sequence
         }
     }
 
-    private func begin(_ walk: KeyWalk) {
-        carryOut(walk.first, of: Walking(walk, deferReply()))
+    private func begin(_ walk: KeyWalk, within runs: [ClosedRange<Position>]?) {
+        carryOut(walk.first, of: Walking(walk, runs, deferReply()))
     }
 
     private func carryOut(_ step: KeyWalk.Step, of walking: Walking) {
         switch step {
         case .end(let reply): complete(walking.sequence, reply)
         case .read(let scan):
-            desk.host.keyReader.read(scan, consistency) { answer in
+            desk.host.keyReader.read(scan, within: walking.runs, consistency) { answer in
                 // Nobody listens any more.
                 guard !session.isGone else { return }
                 carryOut(walking.walk.notePage(answer), of: walking)
@@ -69,11 +111,13 @@ struct ScanCommands: CommandHandler {
         }
     }
 
-    /// How many keys the cluster has, or with `cluster-mode` those that this node speaks for. Keys
-    /// past their deadlines count until they are swept up.
-    private func countKeys() {
+    /// How many keys the cluster has, or how many of them this node is the master of. Expired keys
+    /// count until they are swept up.
+    private func countKeys(isGlobal: Bool) {
         let sequence = deferReply()
         let reader = desk.host.keyReader
-        reader.count { complete(sequence, .integer(Int64(reader.estimate($0).live))) }
+        reader.count(isGlobal: isGlobal) {
+            complete(sequence, .integer(Int64(reader.estimate($0, isGlobal: isGlobal).live)))
+        }
     }
 }

@@ -43,7 +43,7 @@ enum SessionCommands {
 
     private static let alone: Set<CommandID> = [
         .auth, .hello, .reset, .clientReply, .shutdown,
-        .flushAll, .flushDB, .dbSize, .keys, .scan, .randomKey,
+        .flushAll, .flushDB, .dbSize, .keys, .scan, .randomKey, .dynamoGlobal,
         .clusterCountKeysInSlot, .clusterGetKeysInSlot, .info, .clientList,
         .exec, .watch, .wait,
     ]
