@@ -10,6 +10,8 @@ internal import Platform
 //     body: whether it is the last (1), id of the cluster, pattern, cursor, then keys up to its end
 //     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
 //
+// A file to be read may hold several dumps, one after the other, and may be compressed with gzip.
+//
 // Texts and values stand behind their sizes (varint). Version 1 is read, and not written any more.
 // It has no records, so its keys are imported by new writes:
 //
@@ -92,36 +94,65 @@ struct DumpFile {
     /// A damaged size is not to take all memory.
     private static let bodySizeMax = 2 << 30
 
+    private let path: String
     private let file: SequentialFile
-    private let hasRecords: Bool
-    /// Up to here it was found whole, or written.
+    private var input: DumpInput
+    private var hasRecords = true
+    /// Whether the latest page was the last of its dump.
+    private var isAtDumpEnd = false
+    /// Up to here it was found whole, or written; counted after decompression.
     private var size = 0
     /// Of all pages that were read.
     private(set) var digest: UInt64 = 0
 
     init(_ path: String, for use: SequentialFile.Use) throws {
+        self.path = path == SequentialFile.standardPath ? "the input" : path
         file = try SequentialFile(path, for: use)
-        let head = use == .creating ? [] : try file.read(Self.head.count)
-        hasRecords = head != Self.headWithoutRecords
-        guard hasRecords || use == .reading else {
-            throw Failure.failed("\(path) was begun by an earlier release: export to another file")
+        input = DumpInput(file)
+        guard use != .creating else { return }
+        if use == .reading { input.expectDump() }
+        let head = try input.read(Self.head.count)
+        if use == .continuing {
+            guard !head.isEmpty else { return }
+            guard !head.starts(with: DumpInput.gzipMagic) else {
+                throw Failure.failed("\(path) is compressed: decompress it to resume the export")
+            }
+            guard head != Self.headWithoutRecords else {
+                throw Failure.failed(
+                    "\(path) was begun by an earlier release: export to another file")
+            }
         }
-        guard head == Self.head || !hasRecords || head.isEmpty && use != .reading else {
+        try begin(with: head)
+    }
+
+    private mutating func begin(with head: [UInt8]) throws {
+        guard head == Self.head || head == Self.headWithoutRecords else {
+            if !head.isEmpty, Self.name.starts(with: head) { throw cutShort }
+            if head.starts(with: Self.name) {
+                throw Failure.failed("\(path) was written by a later release")
+            }
             throw Failure.failed(
-                head.starts(with: Self.name)
-                    ? "\(path) was written by a later release" : "\(path) is no dump")
+                size == 0
+                    ? "\(path) is no dump"
+                    : "\(path) has trailing data that is no dump after byte \(size)")
         }
-        size = head.count
+        hasRecords = head == Self.head
+        size += head.count
+    }
+
+    private var cutShort: Failure {
+        .failed(
+            "the dump is cut short or damaged after byte \(size): 'export --resume' makes the rest")
     }
 
     /// Nil at the end, and where the page is cut short or damaged.
     mutating func readIfWhole() throws -> DumpPage? {
-        let head = try file.read(Self.pageHeadSize)
+        let head = try input.read(Self.pageHeadSize)
         guard head.count == Self.pageHeadSize else { return nil }
         var reader = ByteReader(head)
         let count = try reader.readBigEndian(UInt64.self)
         guard count <= Self.bodySizeMax else { return nil }
-        let body = try file.read(Int(count))
+        let body = try input.read(Int(count))
         guard try reader.readBigEndian(UInt64.self) == xxh3(body) else { return nil }
         // It is as it was written, so it must not be dropped as damaged.
         guard let page = try? DumpPage(body: body, hasRecords: hasRecords) else {
@@ -129,13 +160,27 @@ struct DumpFile {
         }
         size += head.count + body.count
         digest = digest &* 31 &+ xxh3(head)
+        isAtDumpEnd = page.isLast
         return page
     }
 
-    mutating func read() throws -> DumpPage {
-        if let page = try readIfWhole() { return page }
-        throw Failure.failed(
-            "the dump is cut short or damaged after byte \(size): 'export --resume' makes the rest")
+    /// The next page of this dump or of the one behind it. Nil only where the input ends exactly
+    /// at the end of a dump.
+    mutating func read() throws -> DumpPage? {
+        if isAtDumpEnd {
+            input.expectDump()
+            let head = try input.read(Self.head.count)
+            guard !head.isEmpty else { return nil }
+            try begin(with: head)
+        }
+        guard let page = try readIfWhole() else { throw cutShort }
+        return page
+    }
+
+    /// Throws if anything follows the pages that were read.
+    mutating func expectEnd() throws {
+        guard try !input.read(1).isEmpty else { return }
+        throw Failure.failed("\(path) has more data behind a complete dump: nothing to resume")
     }
 
     /// Drops what follows the pages that were read.

@@ -19,7 +19,7 @@ struct Export {
         var page = DumpPage(
             cluster: cluster, pattern: options.pattern.storedBytes, cursor: Self.firstCursor)
         if options.resumes {
-            while let found = try file.readIfWhole() {
+            while !page.isLast, let found = try file.readIfWhole() {
                 guard found.pattern == page.pattern else {
                     throw Failure.failed("the dump was begun with --match '\(Key(found.pattern))'")
                 }
@@ -29,7 +29,7 @@ struct Export {
                 page = found
                 progress.note(page)
             }
-            try file.dropRest()
+            if page.isLast { try file.expectEnd() } else { try file.dropRest() }
         }
         while !page.isLast {
             let (next, names) = try await scan(from: page.cursor)
@@ -46,10 +46,11 @@ struct Export {
     }
 
     private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
-        var pipeline = Pipeline()
-        try pipeline.command(
-            words: ["SCAN", cursor, "COUNT", Self.pageKeys, "MATCH", options.pattern], isRead: true)
-        let (next, names) = try await client.insist(on: pipeline)[0].headAndList()
+        // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
+        let (next, names) = try await client.insist {
+            try await client.command(
+                "SCAN", cursor, "COUNT", Self.pageKeys, "MATCH", options.pattern, isRead: true)
+        }.headAndList()
         return (next, names.map { Key($0) })
     }
 

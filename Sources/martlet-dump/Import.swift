@@ -6,6 +6,12 @@ internal import Platform
 struct Import {
     let client: Martlet
     let options: Options
+    private var isWriting = false
+
+    init(client: Martlet, options: Options) {
+        self.client = client
+        self.options = options
+    }
 
     /// By how much a word of a command may be larger than `value-max`.
     private static let wordSlack = 64 << 10
@@ -13,25 +19,43 @@ struct Import {
     /// Says up to which page the dump is written, and to which cluster. A pipe has none.
     private var markPath: String? { options.isStream ? nil : options.path + ".imported" }
 
-    func run(_ progress: inout Progress) async throws {
+    mutating func run(_ progress: inout Progress) async throws {
+        do {
+            try await importAll(&progress)
+        } catch {
+            let reason =
+                switch error as? Failure {
+                case .usage(let reason), .failed(let reason): reason
+                case nil: "\(error)"
+                }
+            // A page that fails may have been written in part.
+            let doubt = isWriting ? ", and possibly some more" : ""
+            throw Failure.failed("\(reason); imported before that: \(progress.text)\(doubt)")
+        }
+    }
+
+    private mutating func importAll(_ progress: inout Progress) async throws {
         var file = try DumpFile(options.path, for: .reading)
         let cluster = try await client.clusterID()
         let recordSizeMax = try await client.valueSizeMax() + Self.wordSlack
         var mark = options.resumes ? markPath.flatMap { try? FileSystem.readText($0) } : nil
-        while true {
-            let page = try file.read()
+        // Pages before the mark count once it is found, which proves that they were imported.
+        var skipped = Progress()
+        while let page = try file.read() {
             let place = "\(cluster) \(file.digest)"
             if mark == nil {
+                isWriting = true
                 let (unfit, same) = try await offer(page.keys, recordSizeMax: recordSizeMax)
                 try await write(unfit)
+                isWriting = false
                 progress.note(newContexts: unfit.count + same)
+                progress.note(page)
                 // Where nothing can be written beside the dump, `--resume` begins anew.
                 if let markPath { try? FileSystem.writeAtomically(place.storedBytes, to: markPath) }
-            } else if mark == place {
-                mark = nil
+            } else {
+                skipped.note(page)
+                if mark == place { (mark, progress) = (nil, skipped) }
             }
-            progress.note(page)
-            if page.isLast { break }
         }
         guard mark == nil else {
             throw Failure.failed(

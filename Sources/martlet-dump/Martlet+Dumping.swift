@@ -29,16 +29,25 @@ extension Martlet {
 
     /// Sends commands that do no harm when they are repeated, until all of them succeed in one go.
     func insist(on pipeline: Pipeline) async throws -> [Response] {
+        try await insist {
+            let responses = try await execute(pipeline)
+            for case .error(let error) in responses { throw error }
+            return responses
+        }
+    }
+
+    /// Repeats `work`, which must be idempotent, while it fails for a reason that may pass.
+    func insist<Result>(on work: () async throws -> Result) async throws -> Result {
         var pausesMs = Self.pausesMs[...]
         while true {
-            let responses = try await execute(pipeline)
-            let errors = responses.compactMap { response -> ClientError? in
-                if case .error(let error) = response { error } else { nil }
+            do {
+                return try await work()
+            } catch let error as ClientError {
+                guard error.isRetryable || error.outcome == .unknown,
+                    let pauseMs = pausesMs.popFirst()
+                else { throw error }
+                try await Task.sleep(for: .milliseconds(pauseMs))
             }
-            guard let error = errors.first else { return responses }
-            guard error.isRetryable || error.outcome == .unknown, let pauseMs = pausesMs.popFirst()
-            else { throw error }
-            try await Task.sleep(for: .milliseconds(pauseMs))
         }
     }
 }

@@ -29,7 +29,9 @@ typealias Failure = CommandLineTool.Failure
         switch options.action {
         case .list: return try list(options.path)
         case .export: try await Export(client: connect(options), options: options).run(&progress)
-        case .import: try await Import(client: connect(options), options: options).run(&progress)
+        case .import:
+            var work = try Import(client: connect(options), options: options)
+            try await work.run(&progress)
         }
         CommandLineTool.write(
             (options.wantsJSON ? progress.json.text : "Done: \(progress.text).") + "\n",
@@ -50,10 +52,8 @@ typealias Failure = CommandLineTool.Failure
 
     private static func list(_ path: String) throws {
         var file = try DumpFile(path, for: .reading)
-        while true {
-            let page = try file.read()
+        while let page = try file.read() {
             CommandLineTool.write(page.keys.map { $0.json.text + "\n" }.joined())
-            if page.isLast { return }
         }
     }
 }

@@ -14,6 +14,9 @@ struct Options {
         names. 'list' checks a dump and prints a line of JSON for each key, with bytes
         percent-encoded. FILE may be - for the standard output or input.
 
+        'import' and 'list' read gzip, and several dumps one behind the other. They fail at a dump
+        that is cut short or followed by anything else; 'import' then says how many keys it wrote.
+
         Contexts that clients have read before the export stay good. Not so where the cluster knows
         a value as replaced or deleted, or has flushed or purged keys since it was written: such
         keys get new contexts, and the import says how many. A DPUT with an old context leaves a
