@@ -1,4 +1,6 @@
+import Essentials
 import Foundation
+import Hashing
 import Histories
 import RESP
 import Testing
@@ -14,7 +16,7 @@ extension ClusterScenarios.DiskFullScenarios {
 
     /// Writes values of a MiB until the node refuses one; the keys that it took.
     private func write(_ prefix: String, to node: Server, limit: Int) throws -> [String] {
-        var random = SystemRandomNumberGenerator()
+        var random = SeededRandom(seed: xxh3(Array(prefix.utf8)))
         var keys: [String] = []
         while keys.count < limit {
             let key = "\(prefix):\(keys.count)"

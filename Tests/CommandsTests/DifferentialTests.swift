@@ -6,7 +6,8 @@ import Testing
 
 /// The same commands to the evaluator and to a real Redis: the answers must be the same bytes.
 ///
-/// Longer runs: `MARTLET_DIFFERENTIAL_ROUNDS=500 swift test --filter DifferentialTests`.
+/// Longer runs: `tools/soak tests`, which sets `MARTLET_DIFFERENTIAL_ROUNDS` and
+/// `MARTLET_FUZZ_SEED`.
 @Suite(
     .enabled(if: RedisOracle.isInstalled, "needs redis-server from Debian"), .serialized)
 struct DifferentialTests {
@@ -16,10 +17,14 @@ struct DifferentialTests {
         ProcessInfo.processInfo.environment["MARTLET_DIFFERENTIAL_ROUNDS"].flatMap { Int($0) } ?? 4
     }
 
+    private static var firstSeed: UInt64 {
+        ProcessInfo.processInfo.environment["MARTLET_FUZZ_SEED"].flatMap { UInt64($0) } ?? 0
+    }
+
     @Test(arguments: CommandGenerator.Family.allCases)
     func `every reply is the one that Redis gives`(family: CommandGenerator.Family) throws {
         let redis = try RedisOracle()
-        for seed in 0..<UInt64(Self.rounds) {
+        for seed in Self.firstSeed..<Self.firstSeed + UInt64(Self.rounds) {
             var difference = try run(family, seed: seed, redis)
             // The two clocks are read at different moments, which now and then shows in a rounded
             // TTL, but hardly three times.

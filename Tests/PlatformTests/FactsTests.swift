@@ -7,7 +7,7 @@ import Testing
         #expect(ProcessFacts.processID > 1)
         #expect(ProcessFacts.residentBytes > 1 << 20)
         let before = ProcessFacts.processorSeconds
-        var random = SeededRandom.fromSystem()
+        var random = SeededRandom(seed: 1)
         while ProcessFacts.processorSeconds.user == before.user { _ = random.next() }
         #expect(ProcessFacts.processorSeconds.user > before.user)
         let limit = ProcessFacts.raiseOpenFilesLimit(to: 1_024)

@@ -1,3 +1,4 @@
+import Essentials
 import Foundation
 import Synchronization
 import TestSupport
@@ -96,6 +97,7 @@ private final class ProxyConnection {
     private var target: Int32 = -1
     private let port: UInt16
     private var lanes: [Lane] = []
+    private var random = SeededRandom(seed: 1)
     private let way: NetworkFaults.Way
     private(set) var isClosed = false
 
@@ -160,7 +162,7 @@ private final class ProxyConnection {
         case .ended: lane.isAtEnd = true
         case .bytes(let bytes):
             var dueNs = lane.chunks.last?.dueNs ?? 0
-            if Int.random(in: 0..<100) < lossPercent {
+            if Int.random(in: 0..<100, using: &random) < lossPercent {
                 dueNs = max(dueNs, DispatchTime.now().uptimeNanoseconds + Self.retransmissionNs)
             }
             lane.size += bytes.count
