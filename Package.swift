@@ -117,7 +117,8 @@ let package = Package(
             ]),
         // Edges.
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials"]),
-        library("Storage", ["CRocksDB", "CRocksDBEvents", "CXXHash", "Essentials", "Records"]),
+        library(
+            "Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "CXXHash", "Essentials", "Records"]),
         library("Logging", ["Essentials", "Platform"]),
         library("Settings", ["Commands", "Essentials", "Logging", "Placement", "Platform"]),
         library(

@@ -11,3 +11,29 @@ int timerfd_settime(int timer, int flags, const struct itimerspec *new_setting,
 enum { MARTLET_MMAP_THRESHOLD = -3, MARTLET_TRIM_THRESHOLD = -1 };
 int mallopt(int parameter, int value);
 int malloc_trim(unsigned long pad);
+
+/* statx(2), the only call that reports when a file was created. Returns -1 and sets errno. */
+#include <asm/unistd.h>
+#include <linux/stat.h>
+long syscall(long number, ...);
+
+struct martlet_file_identity {
+    unsigned long long inode;
+    long long modified_ns;
+    long long created_ns;
+    int has_created;
+};
+
+static inline int martlet_identify_file(const char *path, struct martlet_file_identity *identity) {
+    const int current_directory = -100;
+    struct statx found;
+    if (syscall(__NR_statx, current_directory, path, 0, STATX_INO | STATX_MTIME | STATX_BTIME,
+                &found) != 0) {
+        return -1;
+    }
+    identity->inode = found.stx_ino;
+    identity->modified_ns = found.stx_mtime.tv_sec * 1000000000LL + found.stx_mtime.tv_nsec;
+    identity->created_ns = found.stx_btime.tv_sec * 1000000000LL + found.stx_btime.tv_nsec;
+    identity->has_created = (found.stx_mask & STATX_BTIME) != 0 && identity->created_ns != 0;
+    return 0;
+}

@@ -45,14 +45,27 @@ extension Raft {
     /// other; in a later term than the snapshot's. Returns what must be durable before anybody
     /// hears of it.
     public mutating func refound(on snapshot: RaftSnapshot) -> RaftWrite {
-        ballot = Ballot(term: snapshot.position.term)
+        doubt = nil
+        return restart(Ballot(term: snapshot.position.term), on: snapshot)
+    }
+
+    /// Drops a log that is not the cluster's. The node continues like one that has lost its
+    /// directory. Returns what must be durable before anybody hears from it.
+    public mutating func discardLog() -> RaftWrite {
+        var ballot = ballot
+        ballot.isCertain = false
+        doubt = Doubt(inquiry: random.next())
+        return restart(ballot, on: RaftStored.empty.snapshot)
+    }
+
+    private mutating func restart(_ ballot: Ballot, on snapshot: RaftSnapshot) -> RaftWrite {
+        self.ballot = ballot
         log = RaftLog(snapshot, [])
         commitIndex = snapshot.position.index
         role = .follower
         leader = nil
         electionNs = nil
         leaderHeardNs = nil
-        doubt = nil
         grants = []
         followers = []
         isLeading = false

@@ -4,7 +4,9 @@ internal import Placement
 /// Another number of partitions, or of replicas.
 extension Topology {
     /// Whether every change of `earlier` could have led to a ring like this one.
-    func continues(_ earlier: Topology) -> Bool { partitioning.refines(earlier.partitioning) }
+    public func continues(_ earlier: Topology) -> Bool {
+        partitioning.refines(earlier.partitioning)
+    }
 
     /// Why there cannot be so many partitions or replicas, or such a keyspace, without the work of
     /// planning for it; nil where there can, and for other changes.

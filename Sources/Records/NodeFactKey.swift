@@ -4,7 +4,7 @@ public import Placement
 // What a node knows of itself, in the meta family. On disk. Never reorder or reuse.
 //
 //     key "format-version"  u32 (big endian): see `FormatVersion`. Its place and shape never change
-//     key "directory-witness"  says that the database is where it was written: `DirectoryWitness`
+//     key "directory-witness"  says that the database is where it was written: `DirectoryStamp`
 //     key "run-state"       whether the last run ended in order: see `ShutdownMarker`
 //     key "node-id"         16 bytes: the node's identifier, drawn once
 //     key "topology"        the newest topology adopted (Topology+Coding)
@@ -21,7 +21,9 @@ public import Placement
 //     key "flush-begun"     u64 (big endian): the stamp of the last flush that came here
 //     key "flush-mark" …    see `FlushMark`
 //     key "restored"        the topology of the cluster whose backup this directory began with
-//     key "gap" u16 (big endian)  present: this node has lost something of the partition so named
+//     key "gap" u16 (big endian)  present: the partition so named is unverified on this node
+//     key "peer-life" 16 bytes  u64 (big endian): the latest run that was met of the node with
+//                           this identifier
 //     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
 //                           cluster: writes are held until it is known whether it was made
 
@@ -43,6 +45,9 @@ public enum NodeFactKey {
     public static let restored = Array("restored".utf8)
     public static let raftBallot = Array("raft-ballot".utf8)
     public static let raftSnapshot = Array("raft-snapshot".utf8)
+
+    /// A node's identifier follows.
+    public static let peerLives = Array("peer-life".utf8)
 
     /// Sorts before all gaps, and is none.
     public static let gaps = Array("gap".utf8)

@@ -142,7 +142,7 @@ enum DataDirectory {
         try syncParent(of: path)
     }
 
-    private static func syncParent(of path: String) throws(StorageError) {
+    static func syncParent(of path: String) throws(StorageError) {
         let parent = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
         let descriptor = unsafe open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .io(reason: failure("open", parent)) }

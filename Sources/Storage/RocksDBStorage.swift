@@ -18,8 +18,8 @@ public final class RocksDBStorage: StorageEngine {
 
     public let options: StorageOptions
 
-    /// Whether the directory is, as far as the file system tells, where this database's last run
-    /// has left it; never so for a new one.
+    /// Whether nothing shows that the directory is other than the one that the last run left. The
+    /// first release stored no stamp, so its directories pass, as do new ones.
     public let isWitnessed: Bool
     /// Whether the database lacks something, and what follows from that is not stored yet: see
     /// `endRecovery`.
@@ -63,7 +63,7 @@ public final class RocksDBStorage: StorageEngine {
             SpaceFloor(
                 freeBytesMin: options.freeBytesMin, writeBuffersBytes: UInt64(writeBuffers),
                 compactionBytesMax: UInt64(RocksDBOptions.compactionBytesMax(options))))
-        let identity = isRecovered ? nil : DirectoryWitness.look(options.directory)
+        let stamps = DirectoryWitness.look(options.directory)
         try Self.prepare(options.directory)
         guard let mark = try LogMark(options.directory) else {
             throw .busy(directory: options.directory, reason: "it is locked")
@@ -75,7 +75,12 @@ public final class RocksDBStorage: StorageEngine {
         }
         handles = try RocksDBHandles(options)
         let remembered = try handles.read(DirectoryWitness.key, from: .meta, mayBlock: true)
-        isWitnessed = identity.map { remembered == .found($0) } ?? false
+        if case .found(let bytes) = remembered {
+            let stored = DirectoryStamp(decoding: bytes)
+            isWitnessed = !isRecovered && stamps.contains { stored.map($0.isSameFile) ?? false }
+        } else {
+            isWitnessed = !isRecovered
+        }
         try mark.note()
         try FormatVersion.check(self, directory: options.directory)
         _ = try checkSpace()
@@ -112,10 +117,12 @@ public final class RocksDBStorage: StorageEngine {
     /// From now on this is where the database lives. To be called once all that follows from
     /// `isWitnessed` is written down.
     public func renewWitness() throws(StorageError) {
-        var batch = WriteBatch()
-        batch.put(DirectoryWitness.key, try DirectoryWitness.renew(options.directory), in: .meta)
-        try writeOrThrow(batch)
-        try sync()
+        try DirectoryWitness.renew(options.directory) { stamp throws(StorageError) in
+            var batch = WriteBatch()
+            batch.put(DirectoryWitness.key, stamp.encoded, in: .meta)
+            try writeOrThrow(batch)
+            try sync()
+        }
     }
 
     /// Opens a database that is damaged, with what is readable of it; returns what is not, in

@@ -44,8 +44,8 @@ import Testing
 
     @Test func `only the edges import C, but for the named exceptions`() {
         let users = [
-            "CLinux": ["Platform"], "CRocksDB": ["Storage"], "CRocksDBEvents": ["Storage"],
-            "CUV": ["Platform"],
+            "CLinux": ["Platform", "Storage"], "CRocksDB": ["Storage"],
+            "CRocksDBEvents": ["Storage"], "CUV": ["Platform"],
             "CCrypto": ["Platform"],
             "CXXHash": ["Hashing", "Storage"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
         ]

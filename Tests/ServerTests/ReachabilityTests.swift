@@ -68,7 +68,7 @@ import Testing
             ("nearly full", { $0.space = .low }),
             ("disk is full", { $0.space = .exhausted }),
             ("damaged", { $0.state.damageNs = 1 }),
-            ("data was lost", { $0.gaps = 1 }),
+            ("are unverified", { $0.gaps = 1 }),
             ("no clients in yet", { $0.state.takesClients = false }),
             ("maxclients", { $0.clientsMax = $0.clients }),
         ]

@@ -11,7 +11,7 @@ public import Membership
 ///
 /// Ordering contract: effects are carried out in order, and those after a `persist` only once it is
 /// durable. Those that wait for the topology (`waitsForTopology`) wait for each other besides:
-/// after a `store` or `promise` until it is durable, after an `adopt` until every shard serves by
+/// after a `rollBack`, `store` or `promise` until it is durable, after an `adopt` until every shard serves by
 /// it. The others pass them, so that a leader is heard while its shards drop what was flushed.
 ///
 /// Confined to the node's control loop.
@@ -49,6 +49,9 @@ public struct ControlPlane: Sendable {
         case answer(LinkID, ControlMessage)
         /// What the node has agreed to with the others: durably, before the effects that follow.
         case persist(RaftWrite)
+        /// The directory is an earlier state of this node: store `Rollback.gaps` durably and tell
+        /// every shard, before the effects that follow.
+        case rollBack
         /// The topology to serve by after a restart: durably, before the effects that follow.
         case store(Topology)
         /// Every shard is to serve by it, and links to be opened and closed accordingly.
@@ -71,8 +74,8 @@ public struct ControlPlane: Sendable {
         public var waitsForTopology: Bool {
             switch self {
             case .persist, .send(_, .consensus), .observed, .gather: false
-            case .send, .answer, .store, .adopt, .holdWrites, .promise, .inspect, .accepted,
-                .refused, .report:
+            case .send, .answer, .rollBack, .store, .adopt, .holdWrites, .promise, .inspect,
+                .accepted, .refused, .report:
                 true
             }
         }
@@ -216,7 +219,9 @@ public struct ControlPlane: Sendable {
     private mutating func receive(
         _ message: ControlMessage, from node: NodeNumber, now: Now, into effects: inout [Effect]
     ) {
-        guard !refuses(message, from: node, into: &effects) else { return }
+        guard !refuses(message, from: node, into: &effects),
+            admitsWhileAlone(message, from: node, now: now, into: &effects)
+        else { return }
         switch message {
         case .survey(let id, let lost):
             answer(survey: id, without: lost, to: node, now: now, into: &effects)

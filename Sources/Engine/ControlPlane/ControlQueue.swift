@@ -22,13 +22,13 @@ public struct ControlQueue: Sendable {
     }
 
     /// Takes the next effect that is to be carried out now; nil when there is none. Nothing comes
-    /// after a `persist` before `persisted`, nor after a `store`, `promise` or `adopt`, of what
-    /// waits for them, before `followed`.
+    /// after a `persist` before `persisted`, nor after a `rollBack`, `store`, `promise` or
+    /// `adopt`, of what waits for them, before `followed`.
     public mutating func next() -> ControlPlane.Effect? {
         while true {
             if !isFollowing, let effect = topologyLine.popFirst() {
                 switch effect {
-                case .store, .promise, .adopt: isFollowing = true
+                case .rollBack, .store, .promise, .adopt: isFollowing = true
                 case .send, .answer, .persist, .holdWrites, .inspect, .gather, .accepted,
                     .refused, .report, .observed:
                     break

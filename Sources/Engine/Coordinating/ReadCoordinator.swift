@@ -383,8 +383,7 @@ struct ReadCoordinator: Sendable {
                 return fail(id, node, &objects, &scope)
             }
             theirs = object.fingerprint
-            let refusal = objects.merge(
-                object, record, slot: flight.slot, isAnswer: true, &scope)
+            let refusal = objects.merge(object, record, from: node, for: flight, &scope)
             guard refusal == nil else { return fail(id, node, &objects, &scope) }
         }
         if let place = flight.replicas.readPlace(of: node) {

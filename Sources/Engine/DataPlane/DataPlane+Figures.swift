@@ -1,6 +1,7 @@
 public import Essentials
 public import Membership
 package import Objects
+public import Placement
 public import Records
 
 /// What the server asks of a data plane between events, and admins to see of it.
@@ -32,12 +33,12 @@ extension DataPlane {
 
     /// Whether this node is a primary of the key, whose partition is not on its way.
     public mutating func isSettledReplica(of key: ObjectKey) -> Bool {
-        scope.routing.isSettledReplica(of: key)
+        scope.isFresh && scope.routing.isSettledReplica(of: key)
     }
 
     /// Whether commands may be carried out, as far as it is known how far others are.
     public func isStandingSure(now: Now) -> Bool {
-        now.monotonicNs < intake.standing.sureUntilNs || scope.routing.isAlone
+        scope.isFresh && now.monotonicNs < intake.standing.sureUntilNs || scope.routing.isAlone
     }
 
     /// Bytes of decoded objects held in memory.
@@ -77,8 +78,17 @@ extension DataPlane {
             coordinator: intake.coordinator, scope: scope)
     }
 
-    /// Partitions of which this node has lost something, and not got it back yet: see `Gaps`.
-    public var gapCount: Int { scope.routing.gaps.count }
+    /// Partitions that this node does not serve because they are unverified: see `Gaps`. Mutating,
+    /// so that the data plane is not copied.
+    public mutating func readGapCount() -> Int { scope.routing.gaps.unservedCount }
+
+    /// Whether the partition is not served because it is unverified.
+    public func withholds(_ partition: PartitionID) -> Bool {
+        scope.routing.gaps.withholds(partition)
+    }
+
+    /// Whether the directory is unverified, and serves as the only member that it knows of.
+    public var isAssumedAlone: Bool { scope.routing.gaps.currency == .assumedAlone }
 
     /// Whether stores wait for `closeBatch`.
     public var hasOpenBatch: Bool { scope.batches.hasStores }

@@ -9,7 +9,8 @@ extension DataPlane {
     mutating func receive(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
-        guard scope.isFresh || !healer.exchanges.refuses(message, link, &scope) else { return }
+        guard healer.freshness.isSettled || !healer.refuses(message, from: node, link, &scope)
+        else { return }
         guard !early.holds(message, from: node, link: link, header, &scope) else { return }
         act(on: message, from: node, link: link, header)
     }
@@ -99,7 +100,9 @@ extension DataPlane {
         case .rescue: if let rescue = rescues.note(id, node, answer, &scope) { finish(rescue) }
         case .seed: mover.noteAnswer(answer, id, &intake.coordinator.objects, &scope)
         case .freshness, .purge, .exchange, .offer, .past:
+            let wasFresh = scope.isFresh
             healer.noteAnswer(answer, to: kind, id, from: node, &intake.coordinator.objects, &scope)
+            if !wasFresh { intake.settleStanding(&scope) }
         }
     }
 
@@ -128,12 +131,12 @@ extension DataPlane {
             return keeper.carryOut(.check(link, id: id, fingerprint: fingerprint), key, &scope)
         }
         // Whose copy is damaged gets from this one what there is, or each would wait for the other.
-        if replicas.hasGap, case .check = event,
-            QuestionKind(of: id) == nil
-                || healer.exchanges.mayBePast(scope.routing.partition(of: key))
-        {
-            // Who heals a copy must not take this one for lost: it will answer later.
-            return scope.refuse(id, QuestionKind(of: id) == .rescue ? .late : .unreadable, link)
+        if replicas.hasGap, case .check = event {
+            let kind = QuestionKind(of: id)
+            // What is missing here was not purged. And a rescue must not take this copy for lost.
+            if kind == nil || kind == .past || healer.exchanges.mayBePast(replicas.partition) {
+                return scope.refuse(id, kind == .rescue || kind == .past ? .late : .unreadable, link)
+            }
         }
         guard let slot = intake.coordinator.objects.find(key, &scope) else {
             guard patienceMs > 0 else { return scope.dropLate(id, link) }

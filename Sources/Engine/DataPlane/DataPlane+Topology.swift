@@ -23,7 +23,6 @@ extension DataPlane {
         }
         let change = scope.routing.adopt(topology, givesEarly: scope.bug == .dropsWhileRead)
         if change.isMove { intake.noteOtherCoordinators() }
-        healer.closeGaps(of: scope.routing.gaps.partitions, &scope)
         if !change.isEmpty {
             let interrupted = interrupt(change)
             if change.isFlush {
@@ -36,6 +35,7 @@ extension DataPlane {
         }
         mover.follow(change, isSplit: split != nil, &intake.coordinator.objects, &scope)
         healer.follow(change, &scope)
+        healer.verify(after: change, intake.coordinator.objects.trees, &scope)
         for one in early.take() {
             receive(
                 one.late(nowNs: scope.now.monotonicNs), from: one.node, link: one.link, one.header)

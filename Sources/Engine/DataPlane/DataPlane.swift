@@ -69,8 +69,7 @@ public struct DataPlane: Sendable {
             intake.open(node, &scope)
             hurry(to: node)
         case .compareNow(let choice): healer.compareNow(choice, now.monotonicNs)
-        case .knowsTrees(let node, let shards):
-            healer.meet(node, shards, intake.coordinator.objects.trees, &scope)
+        case .knowsTrees(let node, let shards): healer.meet(node, shards)
         case .linkClosed(let node):
             scope.routing.setReachable(node, false)
             healer.close(node)
@@ -97,7 +96,8 @@ public struct DataPlane: Sendable {
             intake.coordinator.objects.recount(partition, found, &scope)
         case .hintsFound(let accounts): keeper.start(with: accounts, &scope)
         case .treesFound(let trees): healer.start(with: trees, &intake.coordinator.objects, &scope)
-        case .gapsFound(let partitions): healer.openGaps(partitions, &scope)
+        case .gapsFound(let names): healer.openGaps(names, &intake.coordinator.objects, &scope)
+        case .rolledBack: healer.noteRollback(&intake.coordinator.objects, &scope)
         case .damageFound(let partitions, let keys):
             intake.coordinator.objects.trees.each { for one in partitions { $0.lookOver(one) } }
             for key in keys { intake.coordinator.objects.restore(key, &scope) }
@@ -129,6 +129,7 @@ public struct DataPlane: Sendable {
 
     private mutating func tick() {
         let nowNs = scope.now.monotonicNs
+        healer.verify(intake.standing, intake.coordinator.objects.trees, &scope)
         intake.tick(&scope)
         scope.pacer.tick(nowNs: nowNs)
         scope.work.tick(nowNs: nowNs)
@@ -144,7 +145,8 @@ public struct DataPlane: Sendable {
         healer.tick(keeper, &intake.coordinator, &scope)
         intake.goOnWithHeavyWork(&keeper, &scope)
         inquiries.tick(&scope)
-        mover.tick(isConfirmed: intake.standing.isConfirmed, &intake.coordinator.objects, &scope)
+        let isConfirmed = intake.standing.isConfirmed && scope.routing.gaps.currency == .current
+        mover.tick(isConfirmed: isConfirmed, &intake.coordinator.objects, &scope)
         while let rescue = rescues.popDue(&scope) { finish(rescue) }
     }
 
@@ -180,7 +182,7 @@ public struct DataPlane: Sendable {
     /// The node can be reached again: it may have missed something.
     private mutating func hurry(to node: NodeNumber) {
         deliverer.hurry(to: node)
-        healer.hurry(to: node, scope.now.monotonicNs)
+        healer.hurry(to: node, intake.coordinator.objects.trees, &scope)
     }
 
     /// Nobody waits for answers of a node that cannot be reached any more.

@@ -167,6 +167,14 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case treesComeLate
     /// A node on a disk that was put back serves what others have purged since.
     case mergesThePast
+    /// A restored node whose topology names no other member takes itself for the whole cluster.
+    case trustsBeingAlone
+    /// A restored node doubts only the partitions that its old topology shares with others.
+    case trustsOldPlacement
+    /// A replica that has not reported its purge watermark within a second is never asked again.
+    case stopsAskingForCuts
+    /// A key that the lead cannot read counts as not purged.
+    case takesUnreadableForKept
     /// Tombstones are deleted as soon as they are seen.
     case purgesAtOnce
     /// While somebody may keep hints that are older.

@@ -42,6 +42,8 @@ enum HealingErrand: Sendable {
     /// The node has missed something of a partition, or may have; or holds all that this one does.
     case compareSoon(NodeNumber, PartitionID)
     case foundEqual(NodeNumber, PartitionID)
+    /// An exchange with the node has sent each side what it seemed to lack.
+    case repaired(NodeNumber, PartitionID)
     /// What others had purged of the partition is gone here, too.
     case caughtUp(PartitionID, cutMs: UInt64)
     /// An exchange has found keys that the lead does not hold so; they are as they should be, or

@@ -60,8 +60,11 @@ public enum ShardEvent: Sendable {
     case hintsFound([HintAccountRecord])
     /// The trees of all partitions, as a start has found them: the next event.
     case treesFound(FoundTrees)
-    /// Partitions of this shard of which the node has lost something, and not got it back yet.
+    /// Partitions of this shard that the start has found unverified.
     case gapsFound([PartitionName])
+    /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is
+    /// durable.
+    case rolledBack
     /// The disk has damaged blocks in these partitions, of which the other replicas are to give
     /// back what is lost; these keys are known to be among it.
     case damageFound([PartitionID], keys: [ObjectKey])

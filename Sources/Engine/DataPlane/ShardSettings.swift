@@ -50,6 +50,9 @@ public struct ShardSettings: Sendable {
     /// Whether commands wait, after a start and after a standstill, until it is known how far
     /// the other members are.
     public var confirmsEpoch = false
+    /// Whether the operator has declared that a directory whose topology names no other member is
+    /// the whole cluster, even if it was restored.
+    public var isDeclaredAlone = false
     /// Requests under way at once; past it clients get `-OVERLOADED`. At 500 bytes each,
     /// 32 MiB.
     package var inFlightMax = 65_536

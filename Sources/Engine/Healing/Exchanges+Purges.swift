@@ -1,15 +1,14 @@
 internal import Essentials
-internal import PeerProtocol
 internal import Placement
 
 /// A replica that has purged more than this one, and up to which cut.
-struct Lead: Sendable {
+struct Lead: Sendable, Equatable {
     let peer: NodeNumber
     let cutMs: UInt64
 }
 
 /// What this replica holds of a partition may be of the past: something was purged elsewhere since.
-enum Past: Sendable {
+enum Past: Sendable, Equatable {
     /// Whose word counts is not known yet. It is compared with nobody, and sends nobody anything.
     case unknown
     /// What this one does not have, and is older, goes here.
@@ -43,52 +42,19 @@ extension Exchanges {
         compareSoon(partition, sinceNs: nowNs, nowNs)
     }
 
-    /// The lead has purged tombstones of the partition that this replica may hold values of yet.
-    /// What it does not know, and is older than its cut, goes; what else is missing comes later, as
-    /// ever.
-    mutating func catchUp(_ partition: PartitionID, with lead: Lead) {
-        pasts[partition] = .behind(lead)
-        guard let pair = index(of: partition, lead.peer) else { return }
-        pairs[pair].dueNs = 0
-        pairs[pair].isRootUnequal = true
+    /// Sets what is known about the partition's past; returns whether that has changed. Behind a
+    /// lead, the next exchange with it drops what it has purged.
+    mutating func set(_ past: Past?, of partition: PartitionID) -> Bool {
+        guard pasts[partition] != past else { return false }
+        pasts[partition] = past
+        if case .behind(let lead) = past, let pair = index(of: partition, lead.peer) {
+            pairs[pair].dueNs = 0
+            pairs[pair].isRootUnequal = true
+        }
+        return true
     }
 
     func mayBePast(_ partition: PartitionID) -> Bool {
         !pasts.isEmpty && pasts[partition] != nil
-    }
-
-    /// Refuses what may not be told, or taken, while what is held of its partition may be of the
-    /// past; returns false for what is no such thing.
-    func refuses(
-        _ message: PeerMessage, _ link: LinkID, _ scope: inout Scope
-    ) -> Bool {
-        switch message {
-        case .write(let id, let key, _, _, _, _), .check(let id, let key, _, _):
-            return refuses(id, key.position, link, &scope)
-        // They are all of one partition.
-        case .handoff(let id, let entries):
-            return refuses(id, entries.first?.key.position ?? 0, link, &scope)
-        // Refused where it is known whether it came before: a second one must not run.
-        case .forward: return false
-        case .tree(let id, .tombstones(let position, _)), .tree(let id, .purge(let position, _, _)):
-            return refuses(id, position, link, &scope)
-        // Two that are behind each other have to answer, or neither would ever be fresh.
-        case .tree: return false
-        case .hint, .hintsWanted, .epochWanted, .control, .execute, .executed, .wrote,
-            .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .forwarded, .refused:
-            return false
-        }
-    }
-
-    private func refuses(
-        _ id: UInt64, _ position: UInt64, _ link: LinkID, _ scope: inout Scope
-    ) -> Bool {
-        let partition = scope.routing.partitioning.partition(of: Position(rawValue: position))
-        guard mayBePast(partition), !scope.routing.gaps.contains(partition) else {
-            return false
-        }
-        scope.refuse(id, .overloaded, link)
-        return true
     }
 }

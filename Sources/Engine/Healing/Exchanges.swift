@@ -271,6 +271,9 @@ struct Exchanges: Sendable {
         case .repaired:
             let partition = flight.replicas.partition
             pairs[flight.pair].noteTry()
+            if flight.lead == nil, scope.routing.gaps.contains(partition) {
+                scope.errands.append(.healing(.repaired(pairs[flight.pair].peer, partition)))
+            }
             if pairs[flight.pair].suspectsTree {
                 scope.errands.append(.healing(.suspectTree(partition)))
             }

@@ -19,10 +19,10 @@ struct Healer: Sendable {
         let header: PeerFrameHeader
     }
 
-    private(set) var exchanges = Exchanges()
+    var exchanges = Exchanges()
     private(set) var purges = Purges()
     private var offers = Offers()
-    private var freshness = Freshness()
+    var freshness = Freshness()
     private var pastKeys = PastKeys()
     private var participant = PurgeParticipant()
     /// When counting what is stored may go on.
@@ -43,27 +43,11 @@ struct Healer: Sendable {
     ) {
         objects.start(with: trees, &scope)
         for partition in scope.routing.partitioning.all { objects.passCut(of: partition, &scope) }
-        freshness.begin(objects.trees.whole.inUse, &exchanges, &scope)
-    }
-
-    /// This node has lost something of the partitions: see `Gaps`.
-    mutating func openGaps(_ names: [PartitionName], _ scope: inout Scope) {
-        let partitions = names.flatMap(scope.routing.partitioning.partitions(named:))
-        scope.renameGaps(names)
-        scope.routing.open(partitions)
-        exchanges.fill(partitions, scope.now.monotonicNs)
-        freshness.begin(partitions, &exchanges, &scope)
-        closeGaps(of: partitions, &scope)
-    }
-
-    /// What this node had lost of some of these partitions may be there again.
-    mutating func closeGaps(of partitions: [PartitionID], _ scope: inout Scope) {
-        for partition in partitions where scope.routing.closeGap(of: partition) {
-            scope.batches.noteStore()
-            let name = scope.routing.partitioning.name(of: partition)
-            scope.effects.append(.write(.delete(.meta, key: NodeFactKey.gap(name))))
-            freshness.end(partition, &exchanges, &scope)
+        let whole = objects.trees.whole
+        let purged = scope.routing.partitioning.all.filter {
+            scope.isOfThisShard($0) && whole.cutMs(of: $0) > 0
         }
+        freshness.begin(whole.inUse + purged, &exchanges, whole, &scope)
     }
 
     // MARK: When
@@ -74,7 +58,6 @@ struct Healer: Sendable {
     ) {
         offers.tick(&scope)
         exchanges.tick(keeper, offers, &coordinator.objects, &scope)
-        freshness.tick(&exchanges, coordinator.objects.trees.whole, &scope)
         purges.tick(keeper, coordinator.writes, &exchanges, &coordinator.objects, &scope)
         participant.tick(&coordinator.objects, &scope)
         treesWakeNs = .max
@@ -106,7 +89,7 @@ struct Healer: Sendable {
         exchanges.split(split)
         offers.refuseAll(&scope)
         purges.split(split)
-        freshness.split(split, scope)
+        freshness.split(split)
     }
 
     /// Whether the others have given back what the disk had lost of the partition by then: all of
@@ -124,16 +107,16 @@ struct Healer: Sendable {
     // MARK: Peers that come and go
 
     /// The node, which has so many loops, can be asked about trees.
-    mutating func meet(_ node: NodeNumber, _ shards: Int, _ trees: Forest, _ scope: inout Scope) {
+    mutating func meet(_ node: NodeNumber, _ shards: Int) {
         exchanges.partners[node] = max(shards, 1)
-        freshness.ask(node, trees.whole, &scope)
     }
 
     mutating func close(_ node: NodeNumber) { exchanges.partners[node] = nil }
 
     /// The node can be reached again: it may have missed something.
-    mutating func hurry(to node: NodeNumber, _ nowNs: UInt64) {
-        exchanges.hurry(to: node, nil, nowNs)
+    mutating func hurry(to node: NodeNumber, _ trees: Forest, _ scope: inout Scope) {
+        exchanges.hurry(to: node, nil, scope.now.monotonicNs)
+        freshness.review(asking: node, &exchanges, trees.whole, &scope)
     }
 
     /// Nobody waits for answers of a node that cannot be reached any more.
@@ -141,6 +124,7 @@ struct Healer: Sendable {
         exchanges.noteLost(node, &scope)
         purges.noteLost(node)
         pastKeys.noteLost(node, &scope)
+        freshness.noteLost(node, &exchanges, &scope)
     }
 
     // MARK: What peers ask
@@ -166,7 +150,7 @@ struct Healer: Sendable {
             return scope.refuse(id, .epoch, link)
         }
         if case .cut(_, let cutMs) = question {
-            coordinator.objects.tellCut(of: partition, cutMs, id, link, &scope)
+            answerCut(cutMs, of: partition, asker, coordinator.objects, &scope)
         } else if case .hints = question {
             let isFree = keeper.keepsNothing(of: partition, coordinator.writes, scope)
             let told = PeerMessage.treeTold(id: id, .differing(isFree ? [] : [0]))
@@ -227,9 +211,8 @@ struct Healer: Sendable {
     ) {
         switch (kind, answer) {
         case (.freshness, .treeTold(_, .behind(let cutMs))):
-            freshness.note(id, cutMs: cutMs, by: node, &exchanges, &objects, &scope)
-        case (.freshness, .treeTold):
-            freshness.note(id, cutMs: nil, by: node, &exchanges, &objects, &scope)
+            noteCut(cutMs, answering: id, by: node, &objects, &scope)
+        case (.freshness, .treeTold): noteCut(nil, answering: id, by: node, &objects, &scope)
         case (.purge, .treeTold(_, .differing(let places))):
             purges.note(id, places, by: node, &participant, &objects, &scope)
         case (.purge, _): purges.note(id, nil, by: node, &participant, &objects, &scope)
@@ -241,7 +224,7 @@ struct Healer: Sendable {
         case (.exchange, .refused(_, let refusal)): exchanges.fail(id, for: refusal, &scope)
         case (.offer, .handedOver): offers.noteHandedOver(id, isTaken: true, &scope)
         case (.offer, .refused): offers.noteHandedOver(id, isTaken: false, &scope)
-        case (.past, _): pastKeys.note(id, answer, &objects, &scope)
+        case (.past, _): pastKeys.note(id, answer, from: node, &objects, &scope)
         case (.freshness, _), (.exchange, _), (.offer, _), (.inquiry, _), (.rescue, _), (.seed, _):
             break
         }
@@ -294,13 +277,19 @@ struct Healer: Sendable {
         case .foundEqual(let node, let partition):
             keeper.noteEqual(node, partition, &scope)
             offers.noteEqual(node, partition)
-            scope.routing.noteEqual(node, partition)
+            scope.routing.gaps.noteEqual(node, partition)
+            closeGaps(of: [partition], &scope)
+        case .repaired(let node, let partition):
+            scope.routing.gaps.noteRepaired(by: node, partition)
             closeGaps(of: [partition], &scope)
         case .caughtUp(let partition, let cutMs):
             objects.moveCut(of: partition, to: cutMs, &scope)
             freshness.noteCaughtUp(partition, cutMs: cutMs, &exchanges, &scope)
+            closeReleasedGaps(&scope)
         case .settlePast(let keys, let lead, let exchange):
-            pastKeys.begin(keys, lead, exchange: exchange, &scope)
+            let partition = scope.routing.partition(of: keys[0])
+            let leads = [lead] + freshness.alternatives(to: lead, of: partition)
+            pastKeys.begin(keys, leads, exchange: exchange, &scope)
         case .pastSettled(let exchange, let isWhole):
             exchanges.noteSettled(exchange, isWhole: isWhole, &objects, &scope)
         case .purgeAnswered(let id, let refused):

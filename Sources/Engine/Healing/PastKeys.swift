@@ -11,16 +11,22 @@ internal import Records
 /// whatever it holds instead. So its object is fetched for each key, and what is dropped and what
 /// is merged is one step: nothing is missing in between that only this replica has.
 ///
+/// A lead that cannot read its record says nothing about the key, so the next lead is asked. If
+/// none can read it, the key stays as it is and the partition stays unverified.
+///
 /// Confined to its shard.
 struct PastKeys: Sendable {
     private struct Question: Sendable {
         let id: UInt64
         let exchange: UInt64
         let key: ObjectKey
-        let lead: Lead
+        /// The first is the one that was asked. Never empty.
+        var leads: [Lead]
         let deadlineNs: UInt64
         /// What the other one holds, once it has answered.
         var answer: [UInt8] = []
+
+        var lead: Lead { leads[0] }
     }
 
     private static let patienceMs: UInt32 = 5000
@@ -32,7 +38,7 @@ struct PastKeys: Sendable {
 
     /// Fetches what the lead holds of these keys. An errand tells the exchange when they are done.
     mutating func begin(
-        _ keys: [ObjectKey], _ lead: Lead, exchange: UInt64, _ scope: inout Scope
+        _ keys: [ObjectKey], _ leads: [Lead], exchange: UInt64, _ scope: inout Scope
     ) {
         let nowNs = scope.now.monotonicNs
         endAll(where: { $0.deadlineNs <= nowNs }, &scope)
@@ -40,30 +46,42 @@ struct PastKeys: Sendable {
         for key in keys {
             lastSerial &+= 1
             let id = QuestionKind.past.id(lastSerial)
-            questions.append(
-                Question(
-                    id: id, exchange: exchange, key: key, lead: lead,
-                    deadlineNs: nowNs + UInt64(Self.patienceMs) * 2_000_000))
-            let check = PeerMessage.check(
-                id: id, key: PeerKey(key), fingerprint: KeyInquiries.fingerprint,
-                patienceMs: Self.patienceMs)
-            scope.pacer.spend(Pacer.recordCost)
-            scope.send(check, to: lead.peer, about: scope.routing.replicas(of: key))
+            let question = Question(
+                id: id, exchange: exchange, key: key, leads: leads,
+                deadlineNs: nowNs + UInt64(Self.patienceMs) * 2_000_000)
+            questions.append(question)
+            ask(question, &scope)
         }
+    }
+
+    private func ask(_ question: Question, _ scope: inout Scope) {
+        let check = PeerMessage.check(
+            id: question.id, key: PeerKey(question.key), fingerprint: KeyInquiries.fingerprint,
+            patienceMs: Self.patienceMs)
+        scope.pacer.spend(Pacer.recordCost)
+        scope.send(check, to: question.lead.peer, about: scope.routing.replicas(of: question.key))
     }
 
     /// The lead has answered.
     mutating func note(
-        _ id: UInt64, _ answer: PeerMessage, _ objects: inout ObjectStore, _ scope: inout Scope
+        _ id: UInt64, _ answer: PeerMessage, from node: NodeNumber, _ objects: inout ObjectStore,
+        _ scope: inout Scope
     ) {
-        guard let index = index(of: id) else { return }
+        guard let index = index(of: id), questions[index].lead.peer == node else { return }
         if case .differs(_, let record) = answer {
             questions[index].answer = record
             return goOn(id, &objects, &scope)
         }
-        // It has a record that it cannot read: that was not purged, and stays as it is here.
-        let isDamaged = answer == .refused(id: id, .unreadable)
-        end(id, isDone: isDamaged, &scope)
+        let isUnreadable = answer == .refused(id: id, .unreadable)
+        if isUnreadable, scope.bug == .takesUnreadableForKept {
+            return end(id, isDone: true, &scope)
+        }
+        guard questions[index].leads.count > 1 else {
+            if isUnreadable { scope.counters.undecidedKeys += 1 }
+            return end(id, isDone: false, &scope)
+        }
+        questions[index].leads.removeFirst()
+        ask(questions[index], &scope)
     }
 
     /// Looks at the own object, when it is in memory.

@@ -33,7 +33,7 @@ extension Intake {
     ) {
         let wasHandedOver = request.arguments.isEmpty
         guard !wasHandedOver, scope.routing.canReachPrimary(of: replicas) else {
-            let text = "NOQUORUM this replica has lost data, and waits for others to fill it again"
+            let text = "NOQUORUM this replica is unverified until it is compared with the others"
             return scope.refuse(request, .error(text), .unreadable)
         }
         guard !scope.isFull else { return scope.turnAway(request) }

@@ -107,6 +107,10 @@ struct Forest: Sendable {
         whole.moveCut(of: partition, to: cutMs)
     }
 
+    mutating func withdrawCut(of partition: PartitionID) -> Bool {
+        whole.withdrawCut(of: partition)
+    }
+
     /// The partition holds what `tree` speaks of; which share has what is to be counted.
     mutating func set(_ tree: SumTree, of partition: PartitionID) {
         each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }

@@ -34,7 +34,8 @@ struct Routing: Sendable {
     private var sets: [ReplicaSet?]
     /// The same of keys that have fewer replicas. Looked up and never iterated.
     private var narrowSets: [NarrowKeys: ReplicaSet] = [:]
-    private(set) var gaps = Gaps()
+    /// Changed directly only in ways that leave `Gaps.withholds` as it is.
+    var gaps = Gaps()
     /// Those that were given up: nobody waits for what only they have. Ascending.
     private var lost: [NodeNumber]
     /// By node number: whether a connection to it is open.
@@ -211,7 +212,7 @@ struct Routing: Sendable {
             of: partition, in: table, over: placedCount, replicas.transfer,
             primaries: replicas.primaries.count,
             by: PlacementView(epoch: epoch, fence: fences[partition.index]), for: node,
-            hasGap: gaps.contains(partition))
+            hasGap: gaps.withholds(partition))
     }
 
     private func holding(of partition: PartitionID) -> Holding {
@@ -312,20 +313,20 @@ struct Routing: Sendable {
     /// Whether what the frame's sender takes for one partition may be several here.
     func isSplit(since header: PeerFrameHeader) -> Bool { header.epoch < splitEpoch }
 
-    // MARK: What this node has lost
+    // MARK: What is unverified
 
-    /// A start has found that this node lacks something of these partitions.
-    mutating func open(_ found: [PartitionID]) {
+    /// See `Gaps.open`.
+    mutating func open(_ found: [PartitionID], source: NodeNumber? = nil) {
         for partition in found {
-            gaps.open(partition)
+            gaps.open(partition, source: source)
             sets[partition.index] = nil
         }
         narrowSets = [:]
     }
 
-    /// `other` holds what this node does.
-    mutating func noteEqual(_ other: NodeNumber, _ partition: PartitionID) {
-        gaps.noteEqual(other, partition)
+    mutating func set(_ currency: Gaps.Currency) {
+        gaps.currency = currency
+        (sets, narrowSets) = (Array(repeating: nil, count: sets.count), [:])
     }
 
     func isLost(_ node: NodeNumber) -> Bool { lost.contains(node) }
@@ -361,11 +362,9 @@ struct Routing: Sendable {
         return transfer.stage == .seeding && transfer.newcomer == node
     }
 
-    /// Whether the partition had a gap, and nothing is missing of it any more, as far as anybody
-    /// can tell.
-    mutating func closeGap(of partition: PartitionID) -> Bool {
-        guard gaps.contains(partition) else { return false }
-        let isClosed = gaps.close(partition, others: others(of: partition))
+    /// See `Gaps.close`.
+    mutating func closeGap(of partition: PartitionID, others: [NodeNumber]) -> Bool {
+        let isClosed = gaps.close(partition, others: others)
         if isClosed { (sets[partition.index], narrowSets) = (nil, [:]) }
         return isClosed
     }

@@ -193,6 +193,14 @@ struct Trees: Sendable {
         return true
     }
 
+    /// Resets the partition's purge watermark. Returns whether it had one.
+    mutating func withdrawCut(of partition: PartitionID) -> Bool {
+        guard trees[partition.index].cutMs > 0 else { return false }
+        trees[partition.index].cutMs = 0
+        moved.append(partition)
+        return true
+    }
+
     /// What the tree has for a key is not known any more: its record was damaged, and is replaced.
     mutating func doubt(_ position: Position) {
         let partition = partitioning.partition(of: position)

@@ -5,226 +5,220 @@ internal import PeerProtocol
 internal import Placement
 internal import Records
 
-/// Whether what this shard holds may be of the past: its node has just started, and its directory
-/// may have been put back.
+/// Keeps a node that has just started from spreading values whose tombstones were purged.
 ///
-/// Once tombstones are purged nothing tells any more that what they stood for was deleted. So a
-/// shard that starts asks the other replicas of each partition how far they have purged
-/// (`SumTree.cutMs`), and serves nobody before one has answered. Where it is behind, it is compared
-/// first, and what is missing there goes (`Exchanges`). Where nobody answers in a second it goes on
-/// with what it has: nobody else may have anything.
+/// Not every rollback of a directory can be detected, and after a purge nothing records that a
+/// value was deleted. So a shard exchanges no data of a partition with another replica before it
+/// has heard that replica's purge watermark (`SumTree.cutMs`), however long after the start they
+/// first meet. Replicas that are unreachable do not hold up the others.
 ///
-/// Where a partition has a gap the directory is known to be of the past, and so may be those of
-/// others: there the one that has purged most is followed, so all have to answer, however long that
-/// takes. Meanwhile the partition takes what it is sent, and sends nothing (`Exchanges.pasts`).
-///
-/// A replica speaks only for the keys that it keeps. So one has to answer who keeps as many of them
-/// as anybody; and who keeps fewer, and has purged more, is followed after it.
+/// A replica with a later watermark is a lead. The partition then gets a gap, drops what is older
+/// than the watermark and unknown to the lead (`PastKeys`), and is compared as usual. A partition
+/// that already has a gap waits for all its replicas, since some of them may be as old as this one.
+/// A lead speaks only for the keys that it keeps, so leads are followed in turn, widest first.
 ///
 /// Confined to its shard.
 struct Freshness: Sendable {
     private struct Doubt: Sendable {
-        var partition: PartitionID
-        /// Replicas that have said how far they have purged.
+        /// Replicas that have reported their watermark.
         var heard: [NodeNumber] = []
-        /// Those that have purged more than this one, and whom it has yet to catch up with.
+        /// Those whose watermark is later, and that this replica has yet to catch up with.
         var leads: [Lead] = []
-        /// The one of them that is followed.
-        var lead: Lead?
-        var isCatchingUp: Bool { lead != nil }
-        /// Nobody doubts it any more.
-        var isOver = false
+        /// Whether client commands wait for it.
+        var isBlocking = false
     }
 
-    private static let patienceNs: UInt64 = 1_000_000_000
-    /// Until who has not answered is asked again.
-    private static let againNs: UInt64 = 5_000_000_000
+    /// How long after the start commands wait for a first replica to connect.
+    private static let graceNs: UInt64 = 1_000_000_000
+    /// How long until a reachable replica that has not answered is asked again.
+    private static let retryNs: UInt64 = 500_000_000
 
-    /// Ascending by partition. Those that are over go with the last.
-    private var doubts: [Doubt] = []
-    private var openCount = 0
-    private var deadlineNs = UInt64.max
-    private var againNs: UInt64 = 0
+    /// Looked up, or iterated in sorted order.
+    private var doubts: [PartitionID: Doubt] = [:]
+    private var blockingCount = 0
+    /// .max once the grace period is over.
+    private var graceEndNs = UInt64.max
+    private var retryNs = UInt64.max
+    /// Whether a majority has confirmed the topology. Before that, a partition may turn out to have
+    /// other replicas than those that were heard.
+    private var isTopologyConfirmed = false
+    /// Partitions whose gaps this no longer holds open.
+    private var released: [PartitionID] = []
 
-    /// The shard has started, and holds something of these partitions, or lacks it.
+    /// Whether every replica of every partition has been heard.
+    @inline(__always)
+    var isSettled: Bool { doubts.isEmpty }
+
+    /// The shard has started with these partitions, or has found that they are unverified.
     mutating func begin(
-        _ partitions: [PartitionID], _ exchanges: inout Exchanges, _ scope: inout Scope
+        _ partitions: [PartitionID], _ exchanges: inout Exchanges, _ trees: Trees,
+        _ scope: inout Scope
     ) {
-        guard scope.settings.confirmsEpoch, !scope.routing.isAlone,
-            scope.bug != .mergesThePast
-        else { return }
-        let found = partitions.filter {
-            // What this node is yet to get is compared in any case.
-            place(of: $0) == nil && !scope.routing.others(of: $0).isEmpty
-                && scope.routing.primaries(of: $0).contains(scope.routing.node)
+        guard scope.settings.confirmsEpoch, scope.bug != .mergesThePast else { return }
+        for partition in partitions
+        where !scope.routing.isAlone || scope.routing.gaps.contains(partition) {
+            doubts[partition] = Doubt(isBlocking: doubts[partition]?.isBlocking ?? false)
         }
-        for partition in found { exchanges.pasts[partition] = .unknown }
-        doubts = (doubts + found.map { Doubt(partition: $0) }).filter { !$0.isOver }
-            .sorted { $0.partition < $1.partition }
-        openCount = doubts.count
-        deadlineNs = scope.now.monotonicNs + Self.patienceNs
-        againNs = scope.now.monotonicNs + Self.againNs
-        judge(&scope)
+        graceEndNs = scope.now.monotonicNs + Self.graceNs
+        review(&exchanges, trees, &scope)
     }
 
-    /// Nobody is served while it matters. What has a gap is not served in any case.
-    private func judge(_ scope: inout Scope) {
-        scope.isFresh =
-            openCount == 0
-            || doubts.allSatisfy { $0.isOver || scope.routing.gaps.contains($0.partition) }
-    }
-
-    /// Where the partition's doubt is, if there is one.
-    private func place(of partition: PartitionID) -> Int? {
-        var (low, high) = (0, doubts.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if doubts[middle].partition < partition { low = middle + 1 } else { high = middle }
-        }
-        let isThere = low < doubts.count && doubts[low].partition == partition
-        return isThere && !doubts[low].isOver ? low : nil
-    }
-
-    /// The node can be asked.
-    func ask(_ node: NodeNumber, _ trees: Trees, _ scope: inout Scope) {
-        for doubt in doubts where !doubt.isOver && !doubt.isCatchingUp {
-            let partition = doubt.partition
-            guard !doubt.heard.contains(node),
-                scope.routing.others(of: partition).contains(node)
-            else { continue }
-            scope.askForCut(of: partition, node, trees)
-        }
-    }
-
-    /// Those who were ahead have refused to answer: they are asked again, and get their time anew.
-    mutating func split(_ split: Split, _ scope: Scope) {
-        doubts = doubts.filter { !$0.isOver }.flatMap { doubt in
-            split.parts(of: doubt.partition).map { part in
-                var doubt = doubt
-                doubt.partition = part
-                return doubt
-            }
-        }
-        openCount = doubts.count
-        againNs = 0
-        if deadlineNs < .max { deadlineNs = scope.now.monotonicNs + Self.patienceNs }
-    }
-
-    /// A replica has answered.
-    ///
-    /// - Parameter cutMs: up to which it has purged, if that is further than here.
-    mutating func note(
-        _ id: UInt64, cutMs: UInt64?, by node: NodeNumber, _ exchanges: inout Exchanges,
-        _ objects: inout ObjectStore, _ scope: inout Scope
-    ) {
-        let name = PartitionName(rawValue: UInt16(truncatingIfNeeded: id >> 32))
-        guard let (partition, partitioning) = scope.routing.partitioning.meaning(of: name),
-            partitioning == scope.routing.partitioning
-        else { return }
-        if exchanges.fillings[partition] != nil, place(of: partition) == nil {
-            return exchanges.noteCut(of: partition, cutMs, by: node, &objects, &scope)
-        }
-        guard let place = place(of: partition), !doubts[place].isCatchingUp,
-            !doubts[place].heard.contains(node),
-            cutMs.map({ $0 <= scope.dots.stampLimit(scope.now).wallMs }) ?? true
-        else { return }
-        doubts[place].heard.append(node)
-        if let cutMs, scope.routing.mayLead(node, partition) {
-            doubts[place].leads.append(Lead(peer: node, cutMs: cutMs))
-        }
-        decide(place, &exchanges, &scope)
-    }
-
-    /// Ends the doubt, or begins to catch up, if those have answered who have to.
-    private mutating func decide(
-        _ place: Int, _ exchanges: inout Exchanges, _ scope: inout Scope
-    ) {
-        let doubt = doubts[place]
-        let partition = doubt.partition
-        guard !doubt.isOver, !doubt.isCatchingUp, !doubt.heard.isEmpty else { return }
-        let others = scope.routing.others(of: partition)
-        func depth(_ nodes: [NodeNumber]) -> Int {
-            nodes.filter { scope.routing.mayLead($0, partition) }
-                .map { scope.routing.depth(of: partition, with: $0) }.min() ?? .max
-        }
-        let isKnown =
-            scope.routing.gaps.contains(partition)
-            ? others.allSatisfy(doubt.heard.contains) : depth(doubt.heard) <= depth(others)
-        if isKnown { followNext(place, &exchanges, &scope) }
-    }
-
-    /// Catches up with who keeps most, and of those has purged most; ends the doubt for nobody.
-    private mutating func followNext(
-        _ place: Int, _ exchanges: inout Exchanges, _ scope: inout Scope
-    ) {
-        let partition = doubts[place].partition
-        func rank(_ lead: Lead) -> (Int, UInt64) {
-            (scope.routing.depth(of: partition, with: lead.peer), ~lead.cutMs)
-        }
-        guard let lead = doubts[place].leads.min(by: { rank($0) < rank($1) }) else {
-            return end(partition, &exchanges, &scope)
-        }
-        doubts[place].lead = lead
-        exchanges.catchUp(partition, with: lead)
-    }
-
-    /// The partition has been compared, and what was purged up to `cutMs` is gone.
-    mutating func noteCaughtUp(
-        _ partition: PartitionID, cutMs: UInt64, _ exchanges: inout Exchanges, _ scope: inout Scope
-    ) {
-        guard let place = place(of: partition) else { return }
-        doubts[place].leads.removeAll { $0.cutMs <= cutMs }
-        followNext(place, &exchanges, &scope)
-    }
-
-    /// Nothing of the partition is of the past.
-    mutating func end(
-        _ partition: PartitionID, _ exchanges: inout Exchanges, _ scope: inout Scope
-    ) {
-        guard let place = place(of: partition) else { return }
-        end(at: place, &exchanges)
-        // Many end one after the other.
-        if !scope.isFresh { judge(&scope) }
-    }
-
-    private mutating func end(at place: Int, _ exchanges: inout Exchanges) {
-        doubts[place].isOver = true
-        exchanges.pasts[doubts[place].partition] = nil
-        openCount -= 1
+    /// `review` has to follow, once the new topology is adopted.
+    mutating func split(_ split: Split) {
+        doubts = split.handDown(doubts)
+        blockingCount *= split.partCount
+        released = split.parts(of: released)
     }
 
     /// Called every tick.
-    mutating func tick(_ exchanges: inout Exchanges, _ trees: Trees, _ scope: inout Scope) {
-        guard openCount > 0 else { return }
+    mutating func tick(
+        isTopologyConfirmed: Bool, _ exchanges: inout Exchanges, _ trees: Trees,
+        _ scope: inout Scope
+    ) {
+        guard !isSettled else { return }
         let nowNs = scope.now.monotonicNs
-        if nowNs >= deadlineNs {
-            deadlineNs = .max
-            for place in doubts.indices
-            where !doubts[place].isOver && !doubts[place].isCatchingUp
-                && !scope.routing.gaps.contains(doubts[place].partition)
-            {
-                if doubts[place].leads.isEmpty {
-                    end(at: place, &exchanges)
-                } else {
-                    followNext(place, &exchanges, &scope)
-                }
+        let isGraceOver = nowNs >= graceEndNs
+        guard isGraceOver || nowNs >= retryNs || isTopologyConfirmed != self.isTopologyConfirmed
+        else { return }
+        self.isTopologyConfirmed = isTopologyConfirmed
+        if isGraceOver {
+            graceEndNs = .max
+            if scope.bug == .stopsAskingForCuts { giveUp(scope) }
+        }
+        review(&exchanges, trees, &scope)
+    }
+
+    /// Takes the partitions that may be compared again, and whose gaps may close.
+    mutating func takeReleased() -> [PartitionID] {
+        defer { released = [] }
+        return released
+    }
+
+    // MARK: What replicas report
+
+    /// Whether the partition's data must not be exchanged with `node` yet.
+    func awaits(_ node: NodeNumber, _ partition: PartitionID, _ routing: Routing) -> Bool {
+        guard let doubt = doubts[partition] else { return false }
+        return doubt.isBlocking
+            || !doubt.heard.contains(node) && !routing.gaps.contains(partition)
+                && routing.others(of: partition).contains(node)
+    }
+
+    /// A replica has reported its watermark.
+    ///
+    /// - Parameter cutMs: nil unless it is later than this replica's.
+    mutating func note(
+        cutMs: UInt64?, of partition: PartitionID, by node: NodeNumber,
+        _ exchanges: inout Exchanges, _ scope: inout Scope
+    ) {
+        guard doubts[partition]?.heard.contains(node) == false else { return }
+        let hasGap = scope.routing.gaps.contains(partition)
+        if let cutMs, cutMs > scope.dots.stampLimit(scope.now).wallMs {
+            // Following a watermark from the future would drop current writes.
+            guard scope.dots.isClockSound, !hasGap else { return }
+        } else if let cutMs, scope.routing.mayLead(node, partition) {
+            if !hasGap {
+                scope.routing.open([partition], source: node)
+                scope.storeGap(of: partition, isOpen: true)
             }
-            judge(&scope)
+            scope.routing.gaps.noteCut(cutMs, of: partition)
+            doubts[partition]?.leads.append(Lead(peer: node, cutMs: cutMs))
         }
-        guard nowNs >= againNs else { return }
-        againNs = nowNs + Self.againNs
-        for place in doubts.indices where !doubts[place].isOver && doubts[place].isCatchingUp {
-            let others = scope.routing.others(of: doubts[place].partition)
-            guard let lead = doubts[place].lead,
-                !scope.routing.canReach(lead.peer) || !others.contains(lead.peer)
-            else { continue }
-            doubts[place] = Doubt(partition: doubts[place].partition)
-            exchanges.pasts[doubts[place].partition] = .unknown
-            deadlineNs = nowNs + Self.patienceNs
+        doubts[partition]?.heard.append(node)
+        review(partition, &exchanges, &scope)
+    }
+
+    /// The partition no longer holds anything that was purged up to `cutMs`.
+    mutating func noteCaughtUp(
+        _ partition: PartitionID, cutMs: UInt64, _ exchanges: inout Exchanges, _ scope: inout Scope
+    ) {
+        doubts[partition]?.leads.removeAll { $0.cutMs <= cutMs }
+        review(partition, &exchanges, &scope)
+    }
+
+    /// The node is unreachable. It may come back on another directory, so it leads no more.
+    mutating func noteLost(_ node: NodeNumber, _ exchanges: inout Exchanges, _ scope: inout Scope) {
+        for partition in doubts.keys.sorted() {
+            if doubts[partition]?.leads.contains(where: { $0.peer == node }) == true {
+                doubts[partition]?.leads.removeAll { $0.peer == node }
+                doubts[partition]?.heard.removeAll { $0 == node }
+            }
+            review(partition, &exchanges, &scope)
         }
-        // Whose word is waited for may be lost for good by now.
-        for place in doubts.indices { decide(place, &exchanges, &scope) }
-        for node in exchanges.partners.keys.sorted() { ask(node, trees, &scope) }
+    }
+
+    /// The partition's leads other than `lead`, for keys that this one cannot read.
+    func alternatives(to lead: Lead, of partition: PartitionID) -> [Lead] {
+        doubts[partition]?.leads.filter { $0.peer != lead.peer } ?? []
+    }
+
+    // MARK: Deciding
+
+    /// Decides anew about every partition, and asks the reachable replicas that are not heard yet.
+    ///
+    /// - Parameter node: the only one to ask; nil for all.
+    mutating func review(
+        asking node: NodeNumber? = nil, _ exchanges: inout Exchanges, _ trees: Trees,
+        _ scope: inout Scope
+    ) {
+        if node == nil { retryNs = .max }
+        for partition in doubts.keys.sorted() {
+            for other in review(partition, &exchanges, &scope) where other == node ?? other {
+                scope.askForCut(of: partition, other, trees)
+                retryNs = min(retryNs, scope.now.monotonicNs + Self.retryNs)
+            }
+        }
+    }
+
+    /// Derives the partition's entry in `Exchanges.pasts`. Returns the replicas to ask.
+    @discardableResult
+    private mutating func review(
+        _ partition: PartitionID, _ exchanges: inout Exchanges, _ scope: inout Scope
+    ) -> [NodeNumber] {
+        guard var doubt = doubts[partition] else { return [] }
+        let routing = scope.routing
+        let others = routing.others(of: partition)
+        for lead in doubt.leads
+        where !others.contains(lead.peer) || !routing.mayLead(lead.peer, partition) {
+            doubt.leads.removeAll { $0.peer == lead.peer }
+            doubt.heard.removeAll { $0 == lead.peer }
+        }
+        let unheard = others.filter { !doubt.heard.contains($0) }
+        let past = past(of: partition, doubt, unheard: unheard, among: others, routing)
+        let hasGap = routing.gaps.contains(partition)
+        if exchanges.set(past, of: partition), past == nil, hasGap { released.append(partition) }
+
+        let isBlocking = past != nil && !hasGap
+        blockingCount += (isBlocking ? 1 : 0) - (doubt.isBlocking ? 1 : 0)
+        invariant(blockingCount >= 0, "more partitions were unblocked than blocked")
+        doubt.isBlocking = isBlocking
+        scope.isFresh = blockingCount == 0
+        let isOver = past == nil && unheard.isEmpty && isTopologyConfirmed
+        doubts[partition] = isOver ? nil : doubt
+        return unheard.filter(routing.canReach)
+    }
+
+    private func past(
+        of partition: PartitionID, _ doubt: Doubt, unheard: [NodeNumber],
+        among others: [NodeNumber], _ routing: Routing
+    ) -> Past? {
+        if routing.gaps.contains(partition), routing.gaps.currency != .current { return .unknown }
+        func rank(_ lead: Lead) -> (Int, UInt64) {
+            (routing.depth(of: partition, with: lead.peer), ~lead.cutMs)
+        }
+        if let lead = doubt.leads.min(by: { rank($0) < rank($1) }) { return .behind(lead) }
+        let awaited = routing.gaps.awaited(partition, among: others)
+        let isWaiting =
+            unheard.contains { routing.canReach($0) || awaited.contains($0) }
+            || graceEndNs < .max && !others.isEmpty && unheard.count == others.count
+        return isWaiting ? .unknown : nil
+    }
+
+    /// The injected bug: replicas that have not answered in time are never asked again.
+    private mutating func giveUp(_ scope: Scope) {
+        for partition in doubts.keys.sorted() where !scope.routing.gaps.contains(partition) {
+            doubts[partition]?.heard = scope.routing.members
+        }
     }
 }
 
@@ -236,13 +230,28 @@ extension Routing {
 }
 
 extension Scope {
-    /// Asks another replica up to when it has purged the partition. `Freshness` gets the answer.
+    /// Asks another replica for its purge watermark of the partition.
     mutating func askForCut(of partition: PartitionID, _ node: NodeNumber, _ trees: Trees) {
         let position = routing.partitioning.positions(of: partition).lowerBound
         let question = TreeQuestion.cut(
             position: position.rawValue, cutMs: trees.cutMs(of: partition))
         let id = QuestionKind.freshness.id(
             UInt32(routing.partitioning.name(of: partition).rawValue))
-        send(.tree(id: id, question), to: node, about: routing.replicas(of: partition))
+        // A move needs the watermark as of its fence. Otherwise a replica whose topology lags can
+        // answer too, and must, since commands wait for it.
+        let isMoving = routing.transfer(of: partition)?.verifier == routing.node
+        let view =
+            isMoving
+            ? routing.replicas(of: partition).view : PlacementView(epoch: routing.epoch, fence: 0)
+        effects.append(.send(node, .tree(id: id, question), by: view, after: .none))
+    }
+
+    /// The partition that `askForCut` has asked about; nil if partitions were split since.
+    func partition(ofCutQuestion id: UInt64) -> PartitionID? {
+        let name = PartitionName(rawValue: UInt16(truncatingIfNeeded: id >> 32))
+        guard let (partition, partitioning) = routing.partitioning.meaning(of: name),
+            partitioning == routing.partitioning
+        else { return nil }
+        return partition
     }
 }

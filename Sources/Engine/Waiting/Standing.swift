@@ -55,7 +55,21 @@ struct Standing: Sendable {
     /// Whether commands may be carried out, as far as it is known how far others are.
     @inline(__always)
     func isSure(_ scope: inout Scope) -> Bool {
-        scope.isFresh && scope.now.monotonicNs < sureUntilNs || scope.routing.isAlone
+        scope.isFresh && scope.now.monotonicNs < sureUntilNs && waiting.isEmpty
+            || scope.routing.isAlone
+    }
+
+    /// Whether this shard has the cluster's topology even if its own directory is old: every
+    /// majority includes one of the other members that have answered.
+    func hasCurrentTopology(_ scope: Scope) -> Bool {
+        let routing = scope.routing
+        let needed = min(routing.presentCount - 1, routing.presentCount - routing.presentCount / 2)
+        let answered = told.count { routing.members.contains($0) && !routing.isLost($0) }
+        return !isNeeded || answered >= needed && routing.epoch >= newest
+    }
+
+    private func wantsAnswers(_ scope: Scope) -> Bool {
+        !isConfirmed || scope.routing.gaps.currency == .awaited
     }
 
     /// Lets a command wait until it is known how far the others are.
@@ -99,7 +113,7 @@ struct Standing: Sendable {
 
     /// A connection was opened, on which a question may go that could not before.
     mutating func noteLink(to node: NodeNumber, _ scope: inout Scope) {
-        guard isNeeded, !isSure || !isConfirmed else { return }
+        guard isNeeded, !isSure || wantsAnswers(scope) else { return }
         if mustAsk(scope.now) { ask(&scope) } else { ask(node, &scope) }
     }
 
@@ -151,7 +165,7 @@ struct Standing: Sendable {
         settle(&scope)
         let nowNs = scope.now.monotonicNs
         // The node serves without their answers, which may be lost; but it moves nothing.
-        if !isConfirmed, !isAsking, nowNs >= deadlineNs { askTheRest(&scope) }
+        if wantsAnswers(scope), !isAsking, nowNs >= deadlineNs { askTheRest(&scope) }
         guard waiting.contains(where: { $0.deadlineNs <= nowNs }) else { return }
         let due = waiting.filter { $0.deadlineNs <= nowNs }
         waiting.removeAll { $0.deadlineNs <= nowNs }

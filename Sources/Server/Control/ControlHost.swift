@@ -62,6 +62,8 @@ protocol ControlServices: AnyObject, Sendable {
     func look(for node: NodeNumber)
     /// Sends on a connection that the other side has opened.
     func answer(_ link: LinkID, control bytes: [UInt8])
+    /// Marks the directory as unverified, durably, and tells the shards. Blocks: on a worker.
+    func rollBack() throws(StorageError)
     func tellShards(_ news: ControlNews)
     /// Has all shards serve by the topology; each calls `done`, on its loop, when it does and all
     /// that the change drops is gone from the disk.

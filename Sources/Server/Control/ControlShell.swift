@@ -156,6 +156,14 @@ final class ControlShell {
         }
     }
 
+    /// A seed has sent this topology while the node was starting.
+    func receive(_ topology: Topology) {
+        guard let sender = topology.members.first(where: { $0.id != services.nodeID }) else {
+            return
+        }
+        apply(.received(.topology(topology), from: sender.number))
+    }
+
     /// This node's disk is an earlier state of it.
     func doubt() { apply(.doubted) }
 
@@ -208,6 +216,7 @@ final class ControlShell {
         case .answer(let link, let message):
             services.answer(link, control: message.encoded())
         case .persist(let write): store(write)
+        case .rollBack: rollBack()
         case .store(let topology): store(topology)
         case .adopt(let topology): adopt(topology)
         case .holdWrites(let areHeld):
@@ -262,6 +271,14 @@ final class ControlShell {
     private func store(_ topology: Topology) {
         let facts = facts
         store("the topology", { () throws(StorageError) in try facts.store(topology) }) {
+            $0.queue.followed()
+            $0.carryOut()
+        }
+    }
+
+    private func rollBack() {
+        let services = services
+        store("the unverified partitions", { () throws(StorageError) in try services.rollBack() }) {
             $0.queue.followed()
             $0.carryOut()
         }

@@ -51,7 +51,7 @@ extension NodeFacts {
     /// This node is `member` from now on, and has lost all that it had.
     func resume(as member: Member, _ topology: Topology) throws(StorageError) {
         // Before it is somebody: who ends in between is not to be it without them.
-        try noteGaps(of: member.number, topology)
+        try noteGaps(topology)
         try putID(member.id)
         var consensus = RaftStored.empty
         consensus.doubt()
@@ -82,12 +82,10 @@ extension NodeFacts {
 
     // MARK: Gaps
 
-    /// Notes that this node may have lost something of all that it holds together with others.
-    func noteGaps(of node: NodeNumber, _ topology: Topology) throws(StorageError) {
+    /// Marks every partition as unverified.
+    func noteGaps(_ topology: Topology) throws(StorageError) {
         var batch = WriteBatch()
-        for partition in topology.partitions(sharedBy: node) {
-            batch.put(NodeFactKey.gap(topology.partitioning.name(of: partition)), [], in: .meta)
-        }
+        for change in Rollback.gaps(topology) { batch.append(change) }
         try write(batch)
     }
 

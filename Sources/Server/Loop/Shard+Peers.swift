@@ -111,8 +111,7 @@ extension Shard: PeerHost {
     private static let treesTimeoutMs: UInt64 = 10_000
     private static let treesPauseMs: UInt64 = 5000
 
-    /// This node lacks something of these partitions.
-    func open(_ gaps: [PartitionName]) { apply(.gapsFound(gaps)) }
+    func isLinked(to node: NodeNumber) -> Bool { peers.isReady(node) }
 
     func controlLinkOpened(to node: NodeNumber) { control?.linkOpened(to: node) }
 

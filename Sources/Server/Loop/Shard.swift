@@ -68,7 +68,7 @@ final class Shard {
     private var wakeTimer: Timer?
     private var wakeNs = UInt64.max
     private var damagedRecords: UInt64 = 0
-    private var gapCount = 0
+    var verification = VerificationWatch()
     private var topologyWaiters: [(batch: UInt64, done: () -> Void)] = []
 
     init(
@@ -179,6 +179,8 @@ final class Shard {
         return dataPlane.isSettledReplica(of: key)
     }
 
+    func readGapCount() -> Int { dataPlane.readGapCount() }
+
     var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
 
     /// Writes that clients have begun here and that are not stored yet.
@@ -236,6 +238,7 @@ final class Shard {
         topology = newer
         updateRules()
         apply(.topologyAdopted(newer))
+        noteGaps()
         peers.update(newer, self, services)
         noteReachability()
         endPass()
@@ -529,6 +532,7 @@ final class Shard {
     private func ticked() {
         peers.ticked()
         tickDataPlane()
+        noteGaps()
         giveUpHeldReplies()
         resumeHeld()
     }
@@ -551,7 +555,7 @@ final class Shard {
         peers.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
-        noteGaps()
+        reportVerification()
         apply(.epochCeilingRaised(services.epochCeiling.currentMs))
         noteReachability()
     }
@@ -561,15 +565,6 @@ final class Shard {
         let count = dataPlane.counters.corruptRecords
         if count > damagedRecords { services.reachability.noteDamage(nowNs: loop.now.monotonicNs) }
         damagedRecords = count
-    }
-
-    /// Of how many partitions something is lost that the others have not given back yet.
-    private func noteGaps() {
-        let count = dataPlane.gapCount
-        guard count != gapCount else { return }
-        let all = services.gaps.wrappingAdd(count - gapCount, ordering: .relaxed).newValue
-        gapCount = count
-        if all == 0 { services.log.info("the other replicas have given back what was lost", [:]) }
     }
 
     func stop() {

@@ -118,7 +118,6 @@ extension Node {
         _ description: MemberDescription, _ facts: NodeFacts, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
-            try refuseOtherCluster(stored, configuration, sockets, description)
             return (stored, try findConsensus(configuration, past, stored, facts, log))
         }
         if let defect = description.defect { throw StartFailure(defect) }
@@ -199,25 +198,6 @@ extension Node {
         } catch {
             throw StartFailure(error.description)
         }
-    }
-
-    /// A node that was started once without 'join' has a cluster of its own, and maybe data; going
-    /// on with that while the operator believes it joined another would split the data in two.
-    private static func refuseOtherCluster(
-        _ stored: Topology, _ configuration: Configuration, _ sockets: NodeSockets,
-        _ description: MemberDescription
-    ) throws(StartFailure) {
-        let seeds = configuration.join.map(\.description)
-        let own = stored.member(id: description.id)?.peerAddress
-        let known = [own, description.addresses.peer].compactMap { $0 }
-        guard stored.members.count == 1, !seeds.isEmpty,
-            !seeds.contains(where: { known.contains($0) }),
-            !configuration.join.contains(where: { JoinList.isOwn($0, configuration, sockets) })
-        else { return }
-        throw StartFailure(
-            "\(configuration.dataDirectory): this node has a cluster of its own and cannot join "
-                + "another at \(seeds.joined(separator: ", ")): give it an empty data-dir to join, "
-                + "or start it without 'join'")
     }
 
     private static func refuseOrphanedData(
@@ -318,8 +298,8 @@ extension Node {
         }
         if past.isDoubtful, !storage.isRecovered {
             log.warn(
-                "the data directory is not where the last run left it: a copy, or put back; this "
-                    + "node votes only once the others have told what it may have forgotten", [:])
+                "the data directory is not where the last run left it: a copy, or restored. This "
+                    + "node serves and votes once it has been compared with the others", [:])
         }
         if past.wasUnclean {
             log.warn(

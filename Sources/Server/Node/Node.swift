@@ -73,10 +73,13 @@ public final class Node {
         admin.note(.joining)
         let stopSignal = Semaphore()
         self.stopSignal = stopSignal
+        let grown: Topology?
         do throws(StartFailure) {
+            grown = try Self.findGrownCluster(past, configuration, sockets, description, log)
             (topology, consensus) = try Self.findTopology(
                 configuration, sockets, past, description, facts, log)
             number = try Self.findNumber(past, topology, configuration)
+            try Self.refuseCopy(past, topology, description, configuration)
             try Self.finishFlush(topology, facts, log)
             services = try Self.makeServices(
                 store, log, storage, descriptors, past, topology,
@@ -92,9 +95,10 @@ public final class Node {
         watchSignals()
         admin.note(.startingShards)
         do throws(StartFailure) {
-            try startShards(past)
+            try startShards(past, grown: grown)
             try startPeers()
             try found(past)
+            Self.awaitListening(services)
             try startClients()
         } catch {
             stop()
@@ -180,7 +184,8 @@ public final class Node {
         return services
     }
 
-    private func startShards(_ past: Past) throws(StartFailure) {
+    /// - Parameter grown: a newer topology that a seed has sent.
+    private func startShards(_ past: Past, grown: Topology?) throws(StartFailure) {
         let hints: [HintAccountRecord]
         let trees: FoundTrees
         let gaps: [PartitionName]
@@ -206,6 +211,7 @@ public final class Node {
         settings.shards = services.shardCount
         settings.treeScaleMax = treeScaleMax
         settings.confirmsEpoch = true
+        settings.isDeclaredAlone = configuration.isFounding
         settings.waitsForClock = topology.activeMembers.count > 1
         let services = services
         let topology = topology
@@ -239,6 +245,7 @@ public final class Node {
             services.hosts[0].assumeIsolated { host in
                 guard let shard = host.shard else { return }
                 housekeeping.start(on: shard)
+                if let grown { shard.control?.receive(grown) }
             }
         }
     }

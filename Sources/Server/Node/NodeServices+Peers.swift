@@ -40,12 +40,21 @@ extension NodeServices: PeerServices {
         switch lives.admit(id, life: life) {
         case .known: return true
         case .late: return false
+        case .first: break
         case .replacing:
             for mailbox in mailboxes {
                 mailbox.send(.call { $0.shard?.peers.leaveRuns(of: id, before: life) })
             }
-            return true
         }
+        let (facts, log) = (NodeFacts(storage: storage), log)
+        _ = workers.submit {
+            do throws(StorageError) {
+                try facts.store(life: life, of: id)
+            } catch {
+                log.warn("failed to store a member's incarnation", ["reason": .describing(error)])
+            }
+        }
+        return true
     }
 
     func noteCopy(of node: NodeNumber, _ address: String, life: UInt64, nowNs: UInt64) {
@@ -59,9 +68,6 @@ extension NodeServices: PeerServices {
     /// dots may be forgotten.
     func noteForgotten(_ life: UInt64, _ now: Now) {
         guard let own = lives.forgot(life, wallMs: now.wallMs) else { return }
-        log.warn(
-            "the data directory is an earlier state of this node; what it may have forgotten is "
-                + "left to the others", [:])
         epochCeiling.note(reachedMs: own)
         for mailbox in mailboxes {
             mailbox.send(
@@ -74,25 +80,22 @@ extension NodeServices: PeerServices {
         let fail = fail
         _ = workers.submit { [self] in
             do throws(StorageError) {
+                try rollBack()
                 try facts.store(life: own)
-                try openGaps(facts)
             } catch {
                 fail("this run's number cannot be kept: \(error)")
             }
         }
     }
 
-    /// What was acknowledged since may be missing here, and only the others can tell.
-    private func openGaps(_ facts: NodeFacts) throws(StorageError) {
-        guard let topology = try facts.topology(), let member = topology.member(id: nodeID) else {
-            return
-        }
-        try facts.noteGaps(of: member.number, topology)
-        let gaps = try facts.gaps()
-        for (index, mailbox) in mailboxes.enumerated() {
-            let own = gaps.filter { shard(of: $0) == index }
-            if !own.isEmpty { mailbox.send(.call { $0.shard?.open(own) }) }
-        }
+    func rollBack() throws(StorageError) {
+        let facts = NodeFacts(storage: storage)
+        guard let topology = try facts.topology() else { return }
+        try facts.noteGaps(topology)
+        log.warn(
+            "the data directory is an earlier state of this node; its partitions are not served "
+                + "until they have been compared with the other replicas", [:])
+        for mailbox in mailboxes { mailbox.send(.call { $0.shard?.noteRollback() }) }
     }
 
     // MARK: To the loops

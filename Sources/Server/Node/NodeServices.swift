@@ -36,7 +36,7 @@ final class NodeServices: Sendable {
     let clock: SharedClock
     /// Partitions rewritten because the disk was nearly full.
     let reclaims = Atomic<UInt64>(0)
-    /// Partitions of which this node has lost something: others answer for it meanwhile.
+    /// Partitions that this node does not serve because they are unverified.
     let gaps = Atomic<Int>(0)
     /// Starts of this data directory after a run that had not ended in order.
     let uncleanStarts: UInt64
@@ -68,7 +68,7 @@ final class NodeServices: Sendable {
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
-        lives = PeerLives(life: past.life, previousLife: past.previousLife)
+        lives = PeerLives(life: past.life, previousLife: past.previousLife, peers: past.peerLives)
         founding = Founding(isAsked: configuration.current.isFounding)
         reachability = Reachability(
             shards: hosts.count, topology: topology, founding: founding)

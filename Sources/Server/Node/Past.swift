@@ -16,6 +16,10 @@ struct Past {
     /// Whether the directory may be an earlier state of this node: a copy, or one that was put
     /// back.
     let isDoubtful: Bool
+    /// Whether some partitions are unverified, since this start or an earlier one.
+    let isUnverified: Bool
+    /// The latest run that was met of each other member. Looked up, never iterated.
+    let peerLives: [UniqueID: UInt64]
     /// The number of this run, and its trust horizon: see `Life`.
     let life: UInt64
     /// The number of the run before, as far as the directory knows.
@@ -46,18 +50,16 @@ struct Past {
         let ceilingMs = try facts.epochCeilingMs()
         let rocks = storage as? RocksDBStorage
         isDoubtful = lastRun != .none && rocks?.isWitnessed == false
-        if isDoubtful, var doubtful = consensus {
-            doubtful.doubt()
-            consensus = doubtful
-            var write = RaftWrite()
-            write.ballot = doubtful.ballot
-            try facts.store(write)
-            // What was acknowledged since that state is only with the others.
-            if let topology, let member = topology.member(id: nodeID) {
-                try facts.noteGaps(of: member.number, topology)
+        if isDoubtful {
+            if let topology { try facts.noteGaps(topology) }
+            if var doubted = consensus {
+                try facts.store(Rollback.doubt(&doubted))
+                consensus = doubted
             }
         }
         self.consensus = consensus
+        isUnverified = try !facts.gaps().isEmpty
+        peerLives = try facts.peerLives(of: topology?.members ?? [])
         previousLife = try facts.life()
         let usedMs = max(ceilingMs, previousLife, try facts.trustHorizonMs())
         life = Life.begin(wallMs: now.wallMs, usedMs: usedMs, using: &random)

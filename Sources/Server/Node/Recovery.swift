@@ -64,10 +64,10 @@ struct Recovery {
     /// Stores what follows for data, once the node knows who it is.
     func end() throws(StorageError) {
         if let topology = try facts.topology(), let id = try facts.storedID(),
-            let member = topology.member(id: id)
+            topology.member(id: id) != nil
         {
             try HintReading.recount(in: storage, topology.partitioning)
-            try facts.noteGaps(of: member.number, topology)
+            try facts.noteGaps(topology)
         }
         try storage.endRecovery()
         log.warn(

@@ -14,6 +14,9 @@ final class JoinClient: StreamHandler {
         case join
         /// To be told the topology, and no more.
         case look
+        /// To be told, as this member in this run, whether it runs already. The handshake is not
+        /// completed, so the other side does not take this run for the member.
+        case probe(cluster: UniqueID, NodeNumber, life: UInt64, previous: UInt64)
     }
 
     enum Outcome: Sendable {
@@ -25,9 +28,12 @@ final class JoinClient: StreamHandler {
         case alone(String)
         /// Nobody answered, or not in a way that helps: another seed may, or the same one later.
         case failed(String)
+        /// The member that was probed for runs already, at this address.
+        case copy(String)
     }
 
     private static let timeoutMs: UInt64 = 15_000
+    private static let probeTimeoutMs: UInt64 = 1500
     private static let topologySizeMax = 16 << 20
 
     private let wish: Wish
@@ -73,12 +79,12 @@ final class JoinClient: StreamHandler {
     }
 
     private func start(_ address: SocketAddress, _ loop: EventLoop) {
-        stream = TCPStream.connect(
-            loop: loop, to: address, timeoutMs: Self.timeoutMs, handler: self)
+        let timeoutMs = if case .probe = wish { Self.probeTimeoutMs } else { Self.timeoutMs }
+        stream = TCPStream.connect(loop: loop, to: address, timeoutMs: timeoutMs, handler: self)
         timer = Timer(loop: loop) { [self] in
             finish(.failed("no answer in time (is this its 'peer-listen'?)"))
         }
-        timer?.set(afterMs: Self.timeoutMs)
+        timer?.set(afterMs: timeoutMs)
     }
 
     private func finish(_ outcome: Outcome) {
@@ -95,7 +101,12 @@ final class JoinClient: StreamHandler {
     private static let noCluster = UniqueID(high: 0x202F_2048_5454_502F, low: 0x312E_300D_0A0D_0A20)
 
     private var hello: PeerHandshake.Hello {
-        PeerHandshake.Hello(
+        if case .probe(let cluster, let number, let life, let previous) = wish {
+            return PeerHandshake.Hello(
+                purpose: .member, clusterID: cluster, nodeID: description.id, number: number,
+                nonce: nonce, life: life, previousLife: previous)
+        }
+        return PeerHandshake.Hello(
             purpose: .join, clusterID: Self.noCluster, nodeID: description.id,
             number: NodeNumber(rawValue: 0), nonce: nonce)
     }
@@ -135,7 +146,17 @@ final class JoinClient: StreamHandler {
         finish(.failed(error?.description ?? "the connection was closed"))
     }
 
+    private func outcome(ofProbe payload: [UInt8]) -> Outcome {
+        guard case .copy(let address, let life, let code)? = try? PeerHandshake.decode(payload)
+        else { return .failed("no other run is known there") }
+        let expected = Cryptography.hmacSHA256(
+            key: secret, message: PeerHandshake.notice(to: hello, life: life, address: address))
+        return Cryptography.constantTimeEquals(code, expected)
+            ? .copy(address) : .refused("its 'cluster-secret' is another one")
+    }
+
     private func greet(_ payload: [UInt8], _ stream: TCPStream) {
+        if case .probe = wish { return finish(outcome(ofProbe: payload)) }
         switch try? PeerHandshake.decode(payload) {
         case .reject(JoiningPort.refusal): finish(.alone(JoiningPort.refusal))
         case .reject(let reason): finish(.refused(reason))
@@ -157,7 +178,7 @@ final class JoinClient: StreamHandler {
             let request: ControlMessage =
                 switch wish {
                 case .join: .joinRequest(proposal, description)
-                case .look: .fetch
+                case .look, .probe: .fetch
                 }
             writer.append(.control(request.encoded()))
             stream.write(writer.take(header: PeerFrameHeader(epoch: 0)))

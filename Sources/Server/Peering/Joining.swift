@@ -30,19 +30,35 @@ struct Joining {
         self.log = log
     }
 
-    /// Blocks until the cluster has decided. Returns nil when none of the others has one, and this
-    /// node may make it.
-    func run(mayFound: Bool) throws(StartFailure) -> Topology? {
-        let loop: EventLoop
+    private var secret: [UInt8] { Array(configuration.clusterSecret.revealed.utf8) }
+
+    private func open() throws(StartFailure) -> EventLoop {
         do {
-            loop = try EventLoop(name: "joining")
+            let loop = try EventLoop(name: "joining")
             loop.start()
             try JoiningPort.open(on: peers, loop)
+            return loop
         } catch {
             throw StartFailure(error.description)
         }
+    }
+
+    /// Asks each seed once; nil if none sends a topology.
+    func askOnce() throws(StartFailure) -> Topology? {
+        let loop = try open()
         defer { loop.stop() }
-        let secret = Array(configuration.clusterSecret.revealed.utf8)
+        for seed in seeds.members {
+            let outcome = JoinClient.ask(seed, to: wish, as: description, secret: secret, loop: loop)
+            if case .told(let topology) = outcome { return topology }
+        }
+        return nil
+    }
+
+    /// Blocks until the cluster has decided. Returns nil when none of the others has one, and this
+    /// node may make it.
+    func run(mayFound: Bool) throws(StartFailure) -> Topology? {
+        let loop = try open()
+        defer { loop.stop() }
         let deadlineNs = SystemClock.monotonicNs() + Self.patienceNs
         var reasons: [SocketAddress: String] = [:]
         var lastReason = ""
@@ -57,7 +73,7 @@ struct Joining {
                 case .refused(let reason):
                     throw StartFailure("cannot join the cluster at \(seed): \(reason)")
                 case .alone(let words): reason = words
-                case .failed(let words):
+                case .failed(let words), .copy(let words):
                     reason = words
                     isAlone = false
                 }

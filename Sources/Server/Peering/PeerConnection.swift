@@ -224,6 +224,8 @@ final class PeerConnection: StreamHandler {
             // epochs make this node fetch the newer one.
             state = .member(hello.number)
             reader.sizeMax = PeerFrameReader.payloadSizeMax
+            // Its requests may have to wait until this node has asked it something in turn.
+            if !host.isLinked(to: hello.number) { services.look(for: hello.number) }
             castOutIfGone()
             guard case .outcast = state else { return }
             services.log.warn(

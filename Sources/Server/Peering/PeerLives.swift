@@ -25,6 +25,8 @@ final class PeerLives: Sendable {
     /// What a run is that has proven whose it is.
     enum Encounter {
         case known
+        /// The first that is met of the node.
+        case first
         /// The latest, in the place of another one.
         case replacing
         /// A later one has been let in since it began to say who it is.
@@ -36,6 +38,9 @@ final class PeerLives: Sendable {
         static let replacedMax = 16
 
         var life: UInt64 = 0
+        /// The run that was known before this one. This node may connect to a run before that says
+        /// hello, and only a hello shows whether its directory knows of the earlier one.
+        var earlierLife: UInt64 = 0
         /// Runs whose place others have taken.
         var replaced: [UInt64] = []
         /// The run that this node is connected to, and where.
@@ -44,8 +49,8 @@ final class PeerLives: Sendable {
         mutating func meet(_ newLife: UInt64) -> Encounter {
             guard newLife != life else { return .known }
             guard newLife > life else { return .late }
-            defer { life = newLife }
-            guard life > 0 else { return .known }
+            defer { (earlierLife, life) = (life, newLife) }
+            guard life > 0 else { return .first }
             replaced = replaced.suffix(Self.replacedMax - 1) + [life]
             return .replacing
         }
@@ -74,8 +79,10 @@ final class PeerLives: Sendable {
 
     private let state: Mutex<State>
 
-    init(life: UInt64, previousLife: UInt64) {
-        state = Mutex(State(life: life, previousLife: previousLife))
+    /// - Parameter peers: the latest run of each member that earlier runs of this node have met.
+    init(life: UInt64, previousLife: UInt64, peers: [UniqueID: UInt64] = [:]) {
+        let peers = peers.mapValues { Peer(life: $0) }
+        state = Mutex(State(life: life, previousLife: previousLife, peers: peers))
     }
 
     /// This run, and the one before it.
@@ -88,8 +95,10 @@ final class PeerLives: Sendable {
     /// Whether another node is who it says.
     func judge(_ hello: PeerHandshake.Hello) -> Verdict {
         state.withLock { state in
-            guard let peer = state.peers[hello.nodeID], peer.life != hello.life else {
-                return .fine
+            guard let peer = state.peers[hello.nodeID] else { return .fine }
+            guard peer.life != hello.life else {
+                let isForgotten = peer.earlierLife > hello.previousLife
+                return isForgotten ? .forgotten(life: peer.earlierLife) : .fine
             }
             if let linked = peer.linked, linked.life != hello.life {
                 return .copy(address: linked.address, life: linked.life)

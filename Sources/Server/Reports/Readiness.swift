@@ -1,3 +1,4 @@
+internal import Essentials
 internal import Membership
 internal import Platform
 internal import Settings
@@ -13,8 +14,10 @@ struct Readiness {
     var state: Reachability.State
     var configuration: Configuration
     var space = SpaceState.ample
-    /// Partitions of which this node has lost something.
+    /// Partitions that are not served because they are unverified.
     var gaps = 0
+    /// This node; nil where it does not matter.
+    var node: NodeNumber?
     /// How many clients are connected, and may be.
     var clients = 0
     var clientsMax = Int.max
@@ -61,11 +64,24 @@ struct Readiness {
         case .low: return "the disk is nearly full: new values are refused"
         case .ample: break
         }
-        guard gaps == 0 else {
-            return "data was lost of \(gaps) partitions: other replicas stand in, and give it back"
-        }
+        guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
         guard state.damageNs != nil else { return nil }
         return "the disk gives damaged data: other replicas stand in for what is lost here"
+    }
+
+    /// What unverified partitions are waiting for, and how to end the wait.
+    static func unverified(
+        _ count: Int, _ state: Reachability.State, as node: NodeNumber?
+    ) -> String {
+        let text = "\(count) partitions are unverified until compared with their other replicas"
+        let reachable = state.reachable
+        let absent = state.topology.activeMembers.map(\.number).filter {
+            $0 != node && !reachable.contains($0)
+        }
+        guard !absent.isEmpty else { return text + "; 'martletctl repair' shows the progress" }
+        let names = absent.map(\.description).joined(separator: " ")
+        return text + "; waiting for node \(names): start it, or run 'martletctl forget \(names)' "
+            + "if it is lost for good"
     }
 
     private var clientObstacle: String? {
@@ -81,6 +97,7 @@ extension NodeServices {
         Readiness(
             state: reachability.current, configuration: configuration.current,
             space: storage.spaceState, gaps: gaps.load(ordering: .relaxed),
+            node: reachability.current.topology.member(id: nodeID)?.number,
             clients: clients.count, clientsMax: descriptors.clientsMax
         ).obstacle(nowNs: SystemClock.monotonicNs())
     }
