@@ -50,13 +50,17 @@ struct Agreement {
     private(set) var violations: [(promise: Promise, text: String)] = []
     private(set) var occasions = AgreementOccasions()
 
+    /// Set once a former single node has been restored: until it meets the others, it is the
+    /// majority of a log of its own.
+    var isSuspended = false
+
     func cases(of promise: Promise) -> Int { cases[promise.rawValue] }
 
-    var isBroken: Bool { !violations.isEmpty }
+    var isBroken: Bool { !isSuspended && !violations.isEmpty }
 
     mutating func takeViolations() -> [(promise: Promise, text: String)] {
         defer { violations = [] }
-        return violations
+        return isSuspended ? [] : violations
     }
 
     // MARK: Leaders

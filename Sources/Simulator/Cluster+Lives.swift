@@ -19,7 +19,7 @@ extension Cluster {
         // What was put back, or copied, may lack votes and entries that it has confirmed.
         if facts.isRestored {
             facts.consensus.doubt()
-            self[index].disk.openGaps(of: self[index].number, topology)
+            self[index].disk.openGaps(topology)
         }
         facts.isRestored = false
         facts.wasStoppedCleanly = false
@@ -123,7 +123,7 @@ extension Cluster {
         end(index)
     }
 
-    /// A stopped node's disk is as it was at an earlier orderly stop. What it had taken since is
+    /// A stopped node's disk is as it was at an earlier moment. What it had taken since is
     /// gone, and the file system tells the next start that it is another directory.
     func putBack(_ index: Int, to earlier: Disk) {
         guard !self[index].isRunning else { return }
@@ -233,7 +233,7 @@ extension Cluster {
             using: &random)
     }
 
-    private func epochReachedMs(_ index: Int) -> UInt64 {
+    func epochReachedMs(_ index: Int) -> UInt64 {
         self[index].process?.shards.map(\.plane.epochReachedMs).max() ?? 0
     }
 

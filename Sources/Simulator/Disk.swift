@@ -176,11 +176,9 @@ struct Disk {
         return trees
     }
 
-    /// Notes that the node may have lost something of all that it holds together with others.
-    mutating func openGaps(of node: NodeNumber, _ topology: Topology) {
-        for partition in topology.partitions(sharedBy: node) {
-            let key = NodeFactKey.gap(topology.partitioning.name(of: partition))
-            let change = WriteBatch.Change.put(.meta, key: key, value: [])
+    /// Marks every partition as unverified.
+    mutating func openGaps(_ topology: Topology) {
+        for change in Rollback.gaps(topology) {
             written.apply(change)
             durable.apply(change)
         }

@@ -7,27 +7,6 @@ extension ClusterScenarios {
     @Suite struct DirectoryScenarios {}
 }
 
-extension Server {
-    /// Copies the data directory, with its times, as backups do.
-    fileprivate func backUp() throws -> String {
-        let copy = folder.path("backup")
-        try Self.copy(dataDirectory, to: copy)
-        return copy
-    }
-
-    fileprivate func restore(_ copy: String) throws {
-        try FileManager.default.removeItem(atPath: dataDirectory)
-        try Self.copy(copy, to: dataDirectory)
-    }
-
-    fileprivate static func copy(_ source: String, to target: String) throws {
-        let run = try Run("/bin/cp", ["-a", source, target])
-        if !run.isSuccess { throw Failure("cp: \(run.errors)") }
-    }
-
-    fileprivate var isReady: Bool { (try? get("/ready").status) == 200 }
-}
-
 extension ClusterScenarios.DirectoryScenarios {
     private func setKeyspace(_ prefix: String, at node: Server) throws -> Bool {
         let run = try Run(
@@ -47,7 +26,7 @@ extension ClusterScenarios.DirectoryScenarios {
         let keys = (0..<20).map { "key:\($0)" }
         for key in keys { #expect(try node.call("SET", key, "before") == .ok) }
         try node.stop()
-        let copy = try node.backUp()
+        let copy = try node.copyDirectory()
         for (value, inOrder) in [("once", true), ("twice", false), ("thrice", true)] {
             try node.start()
             try cluster.waitUntilReady()
@@ -56,7 +35,7 @@ extension ClusterScenarios.DirectoryScenarios {
                 for key in keys { #expect(try other.call("GET", key) == .bulk(value)) }
             }
             if inOrder { try node.stop() } else { node.kill() }
-            try node.restore(copy)
+            try node.replaceDirectory(with: copy)
         }
     }
 
@@ -65,14 +44,14 @@ extension ClusterScenarios.DirectoryScenarios {
         let cluster = try Cluster(nodes: 3)
         let (holder, restored, behind) = (cluster[0], cluster[1], cluster[2])
         try restored.stop()
-        let copy = try restored.backUp()
+        let copy = try restored.copyDirectory()
         try restored.start()
         try cluster.waitUntilReady()
         behind.kill()
         try wait(for: "two to take it") { try holder.call("SET", "k", "v") == .ok }
         try restored.stop()
         holder.kill()
-        try restored.restore(copy)
+        try restored.replaceDirectory(with: copy)
         try restored.start()
         try behind.start()
         try wait(for: "the node to know what it may lack") {
@@ -90,12 +69,12 @@ extension ClusterScenarios.DirectoryScenarios {
         let (leader, restored, behind) = (cluster[0], cluster[1], cluster[2])
         behind.kill()
         try restored.stop()
-        let copy = try restored.backUp()
+        let copy = try restored.copyDirectory()
         try restored.start()
         try wait(for: "a change that two agree on") { try setKeyspace("kept:", at: leader) }
         try restored.stop()
         leader.kill()
-        try restored.restore(copy)
+        try restored.replaceDirectory(with: copy)
         try restored.start()
         try behind.start()
         for node in [restored, behind] {
@@ -114,42 +93,10 @@ extension ClusterScenarios.DirectoryScenarios {
         }
     }
 
-    @Test func `one that is put in place of another run's is found out, wherever it comes from`()
-        throws
-    {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
-        let node = cluster[1]
-        try node.stop()
-        // Moved away and back, with a run of a copy meanwhile: the files are the same ones.
-        let aside = node.folder.path("aside")
-        try FileManager.default.moveItem(atPath: node.dataDirectory, toPath: aside)
-        try Server.copy(aside, to: node.dataDirectory)
-        try node.restart()
-        #expect(node.log.contains("is not where the last run left it"))
-        try node.stop()
-        try FileManager.default.removeItem(atPath: node.dataDirectory)
-        try FileManager.default.moveItem(atPath: aside, toPath: node.dataDirectory)
-        try node.restart()
-        #expect(node.log.contains("is not where the last run left it"))
-        try wait(for: "the others to tell") { try node.metric("martlet_consensus_sure") == 1 }
-        // And one that stays where it is, is not.
-        for inOrder in [true, false] {
-            if inOrder { try node.stop() } else { node.kill() }
-            try node.start()
-            #expect(!node.log.contains("is not where the last run left it"))
-        }
-        // Copied into in place.
-        try node.stop()
-        let copy = try node.backUp()
-        #expect(try Run("/bin/cp", ["-r", copy + "/.", node.dataDirectory]).isSuccess)
-        try node.start()
-        #expect(node.log.contains("is not where the last run left it"))
-    }
-
     @Test func `nodes whose directories were all copied decide again`() throws {
         let cluster = try Cluster.voting(3, ["flush": "yes"])
         for node in cluster.nodes { try node.stop() }
-        for node in cluster.nodes { try node.restore(try node.backUp()) }
+        for node in cluster.nodes { try node.replaceDirectory(with: try node.copyDirectory()) }
         for node in cluster.nodes { try node.start() }
         try cluster.waitUntilReady()
         try wait(for: "a leader") { try cluster[1].call("FLUSHALL") == .ok }

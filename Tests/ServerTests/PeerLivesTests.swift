@@ -18,14 +18,23 @@ import Testing
     }
 
     @Test func `a run is followed by the next, and a restored one is told of the last`() {
-        #expect(lives.admit(node, life: 10) == .known)
+        #expect(lives.admit(node, life: 10) == .first)
         #expect(lives.judge(hello(20, after: 10)) == .fine)
         #expect(lives.admit(node, life: 20) == .replacing)
         #expect(lives.judge(hello(30, after: 5)) == .forgotten(life: 20))
     }
 
+    @Test func `a restored run is told so after this node has restarted, whoever connects first`() {
+        let lives = PeerLives(life: 2, previousLife: 1, peers: [node: 20])
+        #expect(lives.judge(hello(20, after: 10)) == .fine)
+        #expect(lives.judge(hello(30, after: 10)) == .forgotten(life: 20))
+        #expect(lives.admit(node, life: 30) == .replacing)
+        #expect(lives.judge(hello(30, after: 10)) == .forgotten(life: 20))
+        #expect(lives.judge(hello(30, after: 20)) == .fine)
+    }
+
     @Test func `a copy is refused while its original is connected`() {
-        #expect(lives.admit(node, life: 10) == .known)
+        #expect(lives.admit(node, life: 10) == .first)
         lives.link(node, life: 10, at: "there")
         #expect(lives.judge(hello(20, after: 10)) == .copy(address: "there", life: 10))
         lives.unlink(node)
@@ -33,11 +42,11 @@ import Testing
     }
 
     @Test func `an original whose copy was let in is refused when it goes on`() {
-        #expect(lives.admit(node, life: 10) == .known)
+        #expect(lives.admit(node, life: 10) == .first)
         #expect(lives.admit(node, life: 20) == .replacing)
         #expect(lives.admit(node, life: 10) == .late)
         #expect(lives.judge(hello(10, after: 5)) == .copy(address: "another address", life: 20))
-        #expect(lives.judge(hello(20, after: 5)) == .fine)
+        #expect(lives.judge(hello(20, after: 10)) == .fine)
     }
 
     /// A member that never missed the original refuses the copy, and one that let the copy in

@@ -135,7 +135,8 @@ extension DataPlane {
             let kind = QuestionKind(of: id)
             // What is missing here was not purged. And a rescue must not take this copy for lost.
             if kind == nil || kind == .past || healer.exchanges.mayBePast(replicas.partition) {
-                return scope.refuse(id, kind == .rescue || kind == .past ? .late : .unreadable, link)
+                return scope.refuse(
+                    id, kind == .rescue || kind == .past ? .late : .unreadable, link)
             }
         }
         guard let slot = intake.coordinator.objects.find(key, &scope) else {

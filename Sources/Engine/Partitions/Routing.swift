@@ -269,7 +269,7 @@ struct Routing: Sendable {
 
     mutating func isSettledReplica(of key: ObjectKey) -> Bool {
         let partition = partition(of: key)
-        return table.place(of: node, in: partition) != nil
+        return table.place(of: node, in: partition) != nil && !gaps.withholds(partition)
             && (transfers.isEmpty || transfer(of: partition) == nil)
             && (!isTiered || narrowReplicas(of: key).isHeldHere)
     }

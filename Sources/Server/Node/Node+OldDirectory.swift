@@ -72,7 +72,8 @@ extension Node {
         else { return nil }
         let seeds = try JoinList(configuration, sockets)
         let known = [stored.members[0].peerAddress, description.addresses.peer]
-        let isListed = seeds.hasOwn || configuration.join.contains { known.contains($0.description) }
+        let isListed =
+            seeds.hasOwn || configuration.join.contains { known.contains($0.description) }
         guard past.isUnverified || !isListed else { return nil }
         let joining = Joining(.look, configuration, seeds, at: sockets.peers, description, log)
         let mustFind = past.isUnverified && !isListed

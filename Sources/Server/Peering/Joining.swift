@@ -48,7 +48,8 @@ struct Joining {
         let loop = try open()
         defer { loop.stop() }
         for seed in seeds.members {
-            let outcome = JoinClient.ask(seed, to: wish, as: description, secret: secret, loop: loop)
+            let outcome = JoinClient.ask(
+                seed, to: wish, as: description, secret: secret, loop: loop)
             if case .told(let topology) = outcome { return topology }
         }
         return nil

@@ -39,8 +39,7 @@ final class FaultMaker {
     /// Faults that wait for the moment at which they matter most.
     private var ambushes: Ambushes
     private var flushes = 0
-    /// The disk of one node as it was at an orderly stop.
-    private var backup: (node: Int, disk: Disk, atNs: UInt64)?
+    private(set) var backups: Backups
 
     init(_ scene: Scene, _ plan: Plan, _ random: inout SeededRandom) {
         self.scene = scene
@@ -48,10 +47,12 @@ final class FaultMaker {
         self.random = SeededRandom(seed: random.next())
         admins = Administration(scene.cluster, &self.random)
         ambushes = Ambushes(scene, &self.random)
+        backups = Backups(scene.cluster, seed: ~plan.options.seed)
     }
 
     /// One step of the run: ends what is due, and perhaps makes something new.
     func step() {
+        if plan.faults.contains(.diskPutBack) { backups.step() }
         while let dueNs = ends.nextNs, dueNs <= cluster.timeNs, let end = ends.popFirst() {
             carryOut(end)
         }
@@ -255,30 +256,8 @@ final class FaultMaker {
         return true
     }
 
-    /// What it has decided alone nobody else need have.
-    private func isOnlyVoter(_ node: Int) -> Bool {
-        let status = cluster[node].process?.control.consensusStatus(now: cluster.now(node))
-        return status?.voters == [cluster[node].number]
-    }
-
-    /// A node's data directory is copied after an orderly stop, and the copy takes its place after
-    /// a later one, or an empty one does. All of this happens to one node of a run: what only it
-    /// and one other had would be lost with both.
     private func putBackDisk(_ drawn: Int) -> Bool {
-        let node = backup?.node ?? drawn
-        guard cluster.nodes.count > 1, cluster[node].isRunning, !cluster[node].isPaused,
-            !isOnlyVoter(node)
-        else { return false }
-        cluster.stop(node)
-        if let backup, backup.atNs > cluster[node].soleVoterNs, random.oneIn(2) {
-            if plan.storm == nil, random.oneIn(3) {
-                cluster.wipe(node)
-            } else {
-                cluster.putBack(node, to: backup.disk)
-            }
-        } else {
-            backup = (node, cluster[node].disk, cluster.timeNs)
-        }
+        guard let node = backups.restore(drawn, mayWipe: plan.storm == nil) else { return false }
         plan(.start(node), upToMs: 600)
         return true
     }

@@ -56,6 +56,8 @@ enum Mistake: Sendable {
         static let tightQuorums = Needs(rawValue: 8192)
         /// No other replica that has synced what one has shown too early.
         static let oneReplica = Needs(rawValue: 16_384)
+        /// A cluster that grows from a single node.
+        static let oneNode = Needs(rawValue: 1 << 20)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -76,8 +78,10 @@ enum Mistake: Sendable {
             .skipsReadRepair:
             .noTrees
         case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
-            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
+            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors, .trustsOldPlacement:
             .purges
+        case .stopsAskingForCuts, .takesUnreadableForKept: [.purges, .quorums]
+        case .trustsBeingAlone: [.purges, .oneNode]
         case .standInGoesOn: .fallbacks
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
         case .seedsWithoutTree: .seeds
@@ -103,7 +107,9 @@ enum Mistake: Sendable {
             .stopsAtDamage:
             [.corruption]
         case .ignoresSeenStamps: [.clockSkew]
-        case .mergesThePast: [.diskPutBack]
+        case .mergesThePast, .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts,
+            .takesUnreadableForKept:
+            [.diskPutBack]
         case .purgesBeforeHints, .purgesByMajority: [.isolation]
         case .repliesBeforeSync, .checksBeforeSync: [.blackoutAfterRead]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
@@ -132,6 +138,7 @@ extension Cluster.Options {
             n = max(3, n)
         }
         if needs.contains(.oneReplica) { n = 1 }
+        if needs.contains(.oneNode) { (nodes, n) = (1, max(2, n)) }
         comparesTrees = !needs.contains(.noTrees)
         if needs.contains(.durability) { acknowledgesDurable = true }
         if needs.contains(.fullContexts) { contextActorsMax = 5 }

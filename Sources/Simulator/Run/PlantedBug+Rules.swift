@@ -57,6 +57,9 @@ extension PlantedBug {
             [.treesMatchData, .equalRoots]
         case .mergesThePast, .purgesBeforeHints, .purgesByMajority, .purgesWhileSeeding:
             [.purgedStaysGone]
+        case .stopsAskingForCuts, .takesUnreadableForKept: [.purgedStaysGone]
+        case .trustsBeingAlone: [.nothingLost]
+        case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         // A request in flight brings the value back, or shows it.
         case .purgesAtOnce: [.purgedStaysGone, .plainCommands]
         // The new write takes a dot that was purged.

@@ -90,7 +90,7 @@ public struct PlantedBug: Sendable {
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
             .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing,
-            .sharesMissStores, .lowersQuorumsEarly:
+            .sharesMissStores, .lowersQuorumsEarly, .trustsBeingAlone, .trustsOldPlacement:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -191,6 +191,10 @@ public struct PlantedBug: Sendable {
         case .wantsNothingNew: ("replicas are sent what they have, not what they missed", 300)
         case .trustsGuesses: ("a guess at who has missed something stands for ever", 1000)
         case .treesTellExpiry: ("trees tell that a payload was dropped at its deadline", 300)
+        case .trustsBeingAlone: ("a restored single node takes itself for the cluster", 500)
+        case .trustsOldPlacement: ("a restored node doubts only what it used to share", 2000)
+        case .stopsAskingForCuts: ("replicas are asked for their watermarks for 1 s only", 2000)
+        case .takesUnreadableForKept: ("an unreadable key counts as not purged", 2000)
         case .mergesThePast: ("a disk that was put back brings what was purged", 5000)
         case .purgesAtOnce: ("tombstones go while requests are under way", 5000)
         case .purgesBeforeHints: ("tombstones go while older hints are kept", 5000)

@@ -29,6 +29,7 @@ final class Simulation {
     /// What happens instead in runs about agreement.
     private let storm: Storm?
     private(set) var requests = Tally()
+    private var drilled = Tally()
     /// A client that has waited so long gives up; what it asked for may happen all the same.
     private static let patienceNs: UInt64 = 1_500_000_000
     /// How long after healing somebody may still be missed by anybody, in ms: suspicions of a cut
@@ -92,7 +93,8 @@ final class Simulation {
         }
         heal()
         if !isBroken { observe(.healed) }
-        if !isBroken, purges() { _ = compares() }
+        let hasPurged = !isBroken && purges() && compares()
+        if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
         if !isBroken, plan.hasSecondPart { goOn() }
         takeDriverViolations()
     }
@@ -106,6 +108,16 @@ final class Simulation {
         storm.settle()
         if !isBroken { observe(.changed) }
         takeDriverViolations()
+    }
+
+    /// The checkers know nothing of the drill's clients, and it has a check of its own.
+    private func drill() {
+        let drill = RestoreDrill(scene, faults.backups, seed: random.next()) { [unowned self] in
+            purges()
+        }
+        cluster.observer = nil
+        drill.run()
+        drilled = drill.made
     }
 
     private func goOn() {
@@ -398,6 +410,7 @@ final class Simulation {
         exercise.faults = storm?.made ?? faults.made
         if let secondPart { exercise.faults.add(secondPart.made) }
         if let reshaping { exercise.faults.add(reshaping.made) }
+        exercise.faults.add(drilled)
         exercise.requests = requests
         if let pipelines { exercise.requests.add(pipelines.requests) }
         exercise.requests.add(scanner.requests)

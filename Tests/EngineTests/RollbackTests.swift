@@ -1,0 +1,198 @@
+import Essentials
+import Membership
+import Objects
+import RESP
+import Records
+import Testing
+
+@testable import Engine
+@testable import Simulator
+
+/// A restored directory neither loses the cluster's values nor brings purged ones back. Each test
+/// also runs with the injected bug that removes its protection, and must then see the damage.
+@Suite struct RollbackTests {
+    private static let keys = (0..<24).map { "k\($0)" }
+
+    private func makeCluster(nodes: Int, _ bug: DeliberateBug) throws -> Cluster {
+        var options = Cluster.Options()
+        options.nodes = nodes
+        options.comparesTrees = true
+        options.confirmsEpoch = true
+        options.purgeRestMs = 500
+        options.bug = bug
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 3000)
+        return cluster
+    }
+
+    private func run(_ command: (String) -> String, at node: Int, _ cluster: Cluster) {
+        for key in Self.keys { cluster.submit(command(key), at: node) }
+        cluster.wait(ms: 300)
+    }
+
+    private func backUp(_ node: Int, _ cluster: Cluster) -> Disk {
+        var disk = cluster[node].disk
+        _ = disk.sync(.max)
+        return disk
+    }
+
+    /// How many of the keys have a value on each of the first three nodes.
+    private func values(_ cluster: Cluster) -> [Int] {
+        (1...3).map { node in
+            Self.keys.count {
+                cluster.held(ObjectKey(Array($0.utf8)), by: node)?.hasValue ?? false
+            }
+        }
+    }
+
+    private func wait(_ cluster: Cluster, until isDone: () -> Bool) throws {
+        for _ in 0..<600 where !isDone() { cluster.wait(ms: 100) }
+        try #require(isDone())
+    }
+
+    private func growToThree(_ cluster: Cluster) throws {
+        for index in 2...3 {
+            cluster.addNode()
+            cluster.governance.join(index, at: 1)
+            try wait(cluster) {
+                cluster[index].isRunning && cluster[1].disk.facts.topology?.isMoving == false
+                    && !cluster.mayChange
+            }
+        }
+        cluster.wait(ms: 2000)
+        // The restored node will be the majority of a log of its own.
+        cluster.agreement.isSuspended = true
+    }
+
+    /// Three nodes that have purged the keys, and a backup of node 3 that has their values.
+    private func purged(_ bug: DeliberateBug) throws -> (Cluster, Disk) {
+        let cluster = try makeCluster(nodes: 3, bug)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let backup = backUp(3, cluster)
+        run({ "DEL \($0)" }, at: 1, cluster)
+        try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.records.isEmpty } }
+        for node in 1...3 { cluster.stop(node) }
+        return (cluster, backup)
+    }
+
+    @Test(arguments: [(DeliberateBug.none, true), (.none, false), (.trustsBeingAlone, true)])
+    func `a former single node that starts first takes nothing from the others`(
+        bug: DeliberateBug, isNoticed: Bool
+    ) throws {
+        let cluster = try makeCluster(nodes: 1, bug)
+        cluster.submit("SET other 1", at: 1)
+        cluster.wait(ms: 100)
+        let backup = backUp(1, cluster)
+        try growToThree(cluster)
+        run({ "SET \($0) v" }, at: 2, cluster)
+        for node in 1...3 { cluster.stop(node) }
+        cluster.putBack(1, to: backup)
+        cluster[1].disk.facts.isRestored = isNoticed
+        cluster.start(1)
+        cluster.wait(ms: 2500)
+        run({ "SET {\($0)}gone 1" }, at: 1, cluster)
+        run({ "DEL {\($0)}gone" }, at: 1, cluster)
+        cluster.wait(ms: 5000)
+        #expect(cluster[1].disk.hasTombstones == (isNoticed && bug == .none))
+        for step in [cluster.start, cluster.stop, cluster.start] {
+            step(2)
+            cluster.wait(ms: 2000)
+        }
+        cluster.start(3)
+        cluster.wait(ms: 15_000)
+        #expect(values(cluster) == (bug == .none ? [24, 24, 24] : [0, 0, 0]))
+        #expect(cluster[1].disk.gaps.isEmpty)
+    }
+
+    @Test(arguments: [DeliberateBug.none, .trustsBeingAlone])
+    func `a former single node brings no purged key back`(bug: DeliberateBug) throws {
+        let cluster = try makeCluster(nodes: 1, bug)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let backup = backUp(1, cluster)
+        try growToThree(cluster)
+        run({ "DEL \($0)" }, at: 2, cluster)
+        try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.records.isEmpty } }
+        cluster.stop(1)
+        cluster.putBack(1, to: backup)
+        cluster.start(1)
+        cluster.wait(ms: 15_000)
+        #expect((values(cluster) == [0, 0, 0]) == (bug == .none))
+    }
+
+    @Test func `a restored single node that lets a member in is the cluster`() throws {
+        let cluster = try makeCluster(nodes: 1, .none)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        cluster.stop(1)
+        cluster.putBack(1, to: cluster[1].disk)
+        cluster.start(1)
+        cluster.wait(ms: 5000)
+        #expect(cluster.ask("GET k1", at: 1) == .bulk(Array("v".utf8)))
+        try growToThree(cluster)
+        #expect(values(cluster) == [24, 24, 24])
+        #expect(cluster[1].disk.gaps.isEmpty)
+    }
+
+    @Test(arguments: [DeliberateBug.none, .trustsOldPlacement])
+    func `partitions given after the backup are not answered for`(bug: DeliberateBug) throws {
+        let cluster = try makeCluster(nodes: 4, bug)
+        cluster.submit("SET other 1", at: 1)
+        cluster.wait(ms: 100)
+        let backup = backUp(1, cluster)
+        cluster.governance.propose(.leave(cluster[4].description.id), at: 1)
+        try wait(cluster) {
+            (1...3).allSatisfy { cluster[$0].disk.facts.topology?.members.count == 3 }
+        }
+        cluster.stop(4)
+        cluster.stop(3)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        for node in 1...2 { cluster.stop(node) }
+        cluster.putBack(1, to: backup)
+        for node in [1, 3] { cluster.start(node) }
+        cluster.wait(ms: 5000)
+        let reads = Self.keys.map { cluster.submit("GET \($0)", at: 3) }
+        cluster.wait(ms: 2000)
+        #expect(reads.contains { cluster.clients[$0].reply == .null } == (bug != .none))
+        cluster.start(2)
+        try wait(cluster) { values(cluster) == [24, 24, 24] && cluster[1].disk.gaps.isEmpty }
+    }
+
+    @Test(arguments: [DeliberateBug.none, .stopsAskingForCuts])
+    func `an unnoticed old disk that starts first brings nothing back`(bug: DeliberateBug) throws {
+        let (cluster, backup) = try purged(bug)
+        let facts = cluster[3].disk.facts
+        cluster[3].disk = backup
+        cluster[3].disk.facts = facts
+        cluster.start(3)
+        cluster.wait(ms: 3000)
+        for node in 1...2 { cluster.start(node) }
+        cluster.wait(ms: 15_000)
+        #expect(values(cluster) == (bug == .none ? [0, 0, 0] : [24, 24, 24]))
+    }
+
+    @Test(arguments: [DeliberateBug.none, .takesUnreadableForKept])
+    func `a key that one replica cannot read is judged by another`(bug: DeliberateBug) throws {
+        let (cluster, backup) = try purged(bug)
+        for (place, key) in Self.keys.enumerated() {
+            cluster[1 + place % 2].disk.tamper(ObjectKey(Array(key.utf8))) { $0 = Disk.lostInBlock }
+        }
+        cluster.putBack(3, to: backup)
+        for node in 1...3 { cluster.start(node) }
+        cluster.wait(ms: 20_000)
+        #expect((values(cluster)[2] == 0) == (bug == .none))
+        #expect(bug != .none || cluster[3].disk.gaps.isEmpty)
+    }
+
+    @Test func `a key that no other replica can read keeps its partition unverified`() throws {
+        let (cluster, backup) = try purged(.none)
+        let key = ObjectKey(Array("k1".utf8))
+        for node in 1...2 { cluster[node].disk.tamper(key) { $0 = Disk.lostInBlock } }
+        cluster.putBack(3, to: backup)
+        for node in 1...3 { cluster.start(node) }
+        cluster.wait(ms: 20_000)
+        #expect(values(cluster) == [0, 0, 1])
+        #expect(cluster[3].disk.gaps.count == 1)
+        let reads = (1...3).map { cluster.submit("GET k1", at: $0) }
+        cluster.wait(ms: 3000)
+        #expect(reads.allSatisfy { cluster.clients[$0].reply?.isError == true })
+    }
+}
