@@ -38,7 +38,7 @@ import Testing
         gaps.noteEqual(node(3), partition)
         isClosed = gaps.close(partition, others: [node(2), node(3)])
         #expect(isClosed)
-        #expect(gaps.count == 0)
+        #expect(gaps.partitions.isEmpty)
     }
 
     /// Two replicas that have lost a value, or missed it, would be a quorum that knows of none.
