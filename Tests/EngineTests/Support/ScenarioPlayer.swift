@@ -190,7 +190,9 @@ struct ScenarioPlayer {
     }
 
     private mutating func takeViolations() -> [String] {
-        let promises = cluster.agreement.takeViolations().map { "\($0.promise.name): \($0.text)" }
+        let promises = cluster.agreement.takeViolations().map {
+            "\($0.promise.rule.rawValue): \($0.text)"
+        }
         let found = cluster.violations + cluster.ledger.takeViolations() + promises
         cluster.violations = []
         return found.map { "VIOLATION: \($0)" }
