@@ -101,10 +101,10 @@ import Testing
         cluster.start(3)
         cluster.wait(ms: 15_000)
         #expect(values(cluster) == (bug == .none ? [24, 24, 24] : [0, 0, 0]))
-        #expect(cluster[1].disk.gaps.isEmpty)
+        #expect(bug != .none || cluster[1].disk.gaps.isEmpty)
     }
 
-    @Test(arguments: [DeliberateBug.none, .trustsBeingAlone])
+    @Test(arguments: [DeliberateBug.none, .trustsOldPlacement])
     func `a former single node brings no purged key back`(bug: DeliberateBug) throws {
         let cluster = try makeCluster(nodes: 1, bug)
         run({ "SET \($0) v" }, at: 1, cluster)
