@@ -13,7 +13,7 @@ extension ClusterScenarios.RollbackScenarios {
 
     private func write(_ value: String, at node: Server, w: String = "QUORUM") throws {
         let commands = [["CONSISTENCY", "W", w]] + Self.keys.map { ["SET", $0, value] }
-        #expect(try node.connect().pipeline(commands).allSatisfy { $0 == .ok })
+        #expect(try node.connect().pipeline(commands).dropFirst().allSatisfy { $0 == .ok })
     }
 
     private func read(at node: Server, r: String = "QUORUM") throws -> [Reply] {
