@@ -78,9 +78,9 @@ enum Mistake: Sendable {
             .skipsReadRepair:
             .noTrees
         case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
-            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors, .trustsOldPlacement:
+            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
             .purges
-        case .stopsAskingForCuts, .takesUnreadableForKept: [.purges, .quorums]
+        case .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept: [.purges, .quorums]
         case .trustsBeingAlone: [.purges, .oneNode]
         case .standInGoesOn: .fallbacks
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds

@@ -59,11 +59,12 @@ final class RestoreDrill {
 
     private func restore() {
         let candidates = backups.all.filter { members.contains($0.node) }
-        // The oldest and the newest differ most from each other.
-        let drawn = [candidates.first, candidates.last, candidates.randomElement(using: &random)]
+        // The oldest has the oldest topology, and the newest has the values that were purged.
+        let oldest = candidates.first { !$0.disk.records.isEmpty }
+        let drawn = [oldest, candidates.last, candidates.randomElement(using: &random)]
         guard let backup = drawn.randomElement(using: &random) ?? nil else { return }
         let node = backup.node
-        if random.oneIn(2) { writeWhileOneIsDown(besides: node) }
+        let behind = random.oneIn(2) ? writeWhileOneIsDown(besides: node) : nil
         expected.removeAll { cluster.replicas(of: $0.key) == [node] }
         let stopsAll = random.oneIn(2)
         let stopped = members.filter { $0 == node || stopsAll || random.oneIn(3) }
@@ -75,14 +76,20 @@ final class RestoreDrill {
 
         cluster.start(node)
         if backup.isOfLoneNode, running == [node] { deleteAlone(at: node) }
-        for index in members.filter({ !cluster[$0].isRunning }).shuffled(using: &random) {
+        // The node that has missed writes comes first: with the restored one it could be a quorum.
+        let down = members.filter { !cluster[$0].isRunning }.shuffled(using: &random)
+        for index in down.filter({ $0 == behind }) + down.filter({ $0 != behind }) {
             let longestMs = random.oneIn(2) ? Self.headStartMsMax : 200
             cluster.wait(ms: UInt64(Int.random(in: 0...longestMs, using: &random)))
             if !mayBeStale { readAtQuorum() }
             cluster.start(index)
         }
         if !mayBeStale { readAtQuorum() }
-        if verifies() { readAll() }
+        let isSettled = settles()
+        readAll()
+        guard !isSettled, isGoing else { return }
+        let names = unverified.map(\.name).joined(separator: ", ")
+        scene.fail(.replicasCompare, "a restore does not settle; unverified: \(names)")
     }
 
     /// Returns whether the node's start will notice.
@@ -103,15 +110,17 @@ final class RestoreDrill {
         return false
     }
 
-    /// Leaves writes that the restored node and one other may be the only ones to have.
-    private func writeWhileOneIsDown(besides node: Int) {
+    /// Leaves writes that the restored node and one other may be the only ones to have. Returns
+    /// the node that is down.
+    private func writeWhileOneIsDown(besides node: Int) -> Int? {
         guard let down = members.filter({ $0 != node }).randomElement(using: &random) else {
-            return
+            return nil
         }
         cluster.stop(down)
         cluster.wait(ms: 50)
         let keys = expected.map(\.key).filter { cluster.replicas(of: $0).count > 2 }
         write(keys.filter { _ in random.oneIn(2) }, deletes: true, w: nil)
+        return down
     }
 
     /// Makes a block unreadable where a purged key was, on one stopped replica of each.
@@ -138,7 +147,7 @@ final class RestoreDrill {
         cluster.wait(ms: 3 * UInt64(cluster.options.purgeRestMs) + 500)
     }
 
-    private func verifies() -> Bool {
+    private func settles() -> Bool {
         for _ in 0..<Self.verifyingMsMax / 100 where isGoing {
             cluster.wait(ms: 100)
             if !cluster.mayChange, unverified.isEmpty, cluster.mail.areAllInReach,
@@ -148,9 +157,6 @@ final class RestoreDrill {
                 if unverified.isEmpty { return true }
             }
         }
-        guard isGoing else { return false }
-        let names = unverified.map(\.name).joined(separator: ", ")
-        scene.fail(.replicasCompare, "a restore does not settle; unverified: \(names)")
         return false
     }
 
