@@ -22,8 +22,9 @@ public import Placement
 //     key "flush-mark" …    see `FlushMark`
 //     key "restored"        the topology of the cluster whose backup this directory began with
 //     key "gap" u16 (big endian)  present: the partition so named is unverified on this node
-//     key "peer-life" 16 bytes  u64 (big endian): the latest run that was met of the node with
-//                           this identifier
+//     key "peer-life" 16 bytes  the runs of the node with this identifier, and of this node, that
+//                           were last connected (u64 each, big endian)
+//     key "past-lives"      the latest runs of this node that the directory accounts for (the same)
 //     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
 //                           cluster: writes are held until it is known whether it was made
 
@@ -46,6 +47,7 @@ public enum NodeFactKey {
     public static let raftBallot = Array("raft-ballot".utf8)
     public static let raftSnapshot = Array("raft-snapshot".utf8)
 
+    public static let pastLives = Array("past-lives".utf8)
     /// A node's identifier follows.
     public static let peerLives = Array("peer-life".utf8)
 

@@ -129,7 +129,8 @@ extension ClusterScenarios.RollbackScenarios {
         for node in cluster.nodes { try node.stop() }
         try FileManager.default.removeItem(atPath: node.dataDirectory)
         try FileManager.default.moveItem(atPath: aside, toPath: node.dataDirectory)
-        for node in cluster.nodes.reversed() { try node.start() }
+        for _ in 0..<2 { try node.restart() }
+        for other in cluster.nodes.prefix(2) { try other.start() }
         try wait(for: "the others to tell") { node.log.contains("an earlier state of this node") }
         try expect("new", whileVerifying: node)
     }

@@ -18,14 +18,15 @@ import Testing
     }
 
     @Test func `a run is followed by the next, and a restored one is told of the last`() {
-        #expect(lives.admit(node, life: 10) == .first)
+        #expect(lives.admit(node, life: 10) == .known)
         #expect(lives.judge(hello(20, after: 10)) == .fine)
         #expect(lives.admit(node, life: 20) == .replacing)
         #expect(lives.judge(hello(30, after: 5)) == .forgotten(life: 20))
     }
 
     @Test func `a restored run is told so after this node has restarted, whoever connects first`() {
-        let lives = PeerLives(life: 2, previousLife: 1, peers: [node: 20])
+        let lives = PeerLives(
+            life: 2, previousLife: 1, meetings: [node: .init(peerLife: 20, ownLife: 1)])
         #expect(lives.judge(hello(20, after: 10)) == .fine)
         #expect(lives.judge(hello(30, after: 10)) == .forgotten(life: 20))
         #expect(lives.admit(node, life: 30) == .replacing)
@@ -33,8 +34,23 @@ import Testing
         #expect(lives.judge(hello(30, after: 20)) == .fine)
     }
 
+    /// The directory is that of run 10; run 20 was on another disk; runs 30 and 40 met nobody.
+    @Test func `a rollback is noticed however often the node has restarted alone since`() {
+        let lives = PeerLives(
+            life: 40, previousLife: 30, pastLives: [10, 30],
+            meetings: [node: .init(peerLife: 5, ownLife: 10)])
+        #expect(lives.greeting(for: node) == (40, 10))
+        // Had the member met run 30, this node would only have failed to store that.
+        #expect(lives.forgot(30, by: node, wallMs: 100) == nil)
+        #expect(lives.forgot(20, by: node, wallMs: 100) == 40)
+        #expect(lives.forgot(20, by: node, wallMs: 100) == nil)
+        #expect(lives.greeting(for: node) == (40, 20))
+        #expect(lives.link(node, life: 5, at: "there") == .init(peerLife: 5, ownLife: 40))
+        #expect(lives.link(node, life: 5, at: "there") == nil)
+    }
+
     @Test func `a copy is refused while its original is connected`() {
-        #expect(lives.admit(node, life: 10) == .first)
+        #expect(lives.admit(node, life: 10) == .known)
         lives.link(node, life: 10, at: "there")
         #expect(lives.judge(hello(20, after: 10)) == .copy(address: "there", life: 10))
         lives.unlink(node)
@@ -42,7 +58,7 @@ import Testing
     }
 
     @Test func `an original whose copy was let in is refused when it goes on`() {
-        #expect(lives.admit(node, life: 10) == .first)
+        #expect(lives.admit(node, life: 10) == .known)
         #expect(lives.admit(node, life: 20) == .replacing)
         #expect(lives.admit(node, life: 10) == .late)
         #expect(lives.judge(hello(10, after: 5)) == .copy(address: "another address", life: 20))

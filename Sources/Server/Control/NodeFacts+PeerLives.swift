@@ -3,37 +3,61 @@ internal import Membership
 internal import Records
 internal import Storage
 
-/// The latest run that this node has met of each other member. It outlasts a restart of the whole
+/// Which runs of this node and of the other members have met. It outlasts a restart of the whole
 /// cluster, so that a member on an older directory is still noticed: see `PeerLives`.
 extension NodeFacts {
-    func store(life: UInt64, of peer: UniqueID) throws(StorageError) {
-        var value: [UInt8] = []
-        value.appendBigEndian(life)
+    func store(_ meeting: PeerLives.Meeting, with peer: UniqueID) throws(StorageError) {
+        try store([meeting.peerLife, meeting.ownLife], at: Self.key(of: peer))
+    }
+
+    /// Returns the latest meeting with each member, and deletes those with nodes that have left.
+    func meetings(with members: [Member]) throws(StorageError) -> [UniqueID: PeerLives.Meeting] {
+        var ids: [[UInt8]: UniqueID] = [:]
+        for member in members { ids[Self.key(of: member.id)] = member.id }
+        var meetings: [UniqueID: PeerLives.Meeting] = [:]
+        var departed: [[UInt8]] = []
+        let end = NodeFactKey.peerLives + [UInt8](repeating: 0xFF, count: 17)
+        _ = try storage.scan(.meta, from: NodeFactKey.peerLives, to: end, limits: .unlimited) {
+            key, value in
+            let key = key.indices.map { key[$0] }
+            let lives = Self.lives(in: value.indices.map { value[$0] })
+            if let id = ids[key], lives.count == 2 {
+                meetings[id] = PeerLives.Meeting(peerLife: lives[0], ownLife: lives[1])
+            } else {
+                departed.append(key)
+            }
+            return true
+        }
+        guard !departed.isEmpty else { return meetings }
         var batch = WriteBatch()
-        batch.put(Self.key(of: peer), value, in: .meta)
+        for key in departed { batch.delete(key, in: .meta) }
+        try write(batch)
+        return meetings
+    }
+
+    /// The earlier runs of this node that the directory accounts for, oldest first.
+    func pastLives() throws(StorageError) -> [UInt64] {
+        let found = try storage.read(NodeFactKey.pastLives, from: .meta, mayBlock: true)
+        guard case .found(let bytes) = found else { return [] }
+        return Self.lives(in: bytes)
+    }
+
+    func store(pastLives: [UInt64]) throws(StorageError) {
+        try store(pastLives, at: NodeFactKey.pastLives)
+    }
+
+    private func store(_ lives: [UInt64], at key: [UInt8]) throws(StorageError) {
+        var value: [UInt8] = []
+        for life in lives { value.appendBigEndian(life) }
+        var batch = WriteBatch()
+        batch.put(key, value, in: .meta)
         try write(batch)
     }
 
-    /// Returns those of the members, and deletes those of nodes that have left.
-    func peerLives(of members: [Member]) throws(StorageError) -> [UniqueID: UInt64] {
-        var keys: [[UInt8]] = []
-        let end = NodeFactKey.peerLives + [UInt8](repeating: 0xFF, count: 17)
-        _ = try storage.scan(.meta, from: NodeFactKey.peerLives, to: end, limits: .unlimited) {
-            key, _ in
-            keys.append(key.indices.map { key[$0] })
-            return true
-        }
-        let ids = Dictionary(uniqueKeysWithValues: members.map { (Self.key(of: $0.id), $0.id) })
-        var lives: [UniqueID: UInt64] = [:]
-        var batch = WriteBatch()
-        for key in keys {
-            if let id = ids[key] {
-                lives[id] = try number(key)
-            } else {
-                batch.delete(key, in: .meta)
-            }
-        }
-        if lives.count < keys.count { try write(batch) }
+    private static func lives(in bytes: [UInt8]) -> [UInt64] {
+        var reader = ByteReader(bytes)
+        var lives: [UInt64] = []
+        while let life = try? reader.readBigEndian(UInt64.self) { lives.append(life) }
         return lives
     }
 

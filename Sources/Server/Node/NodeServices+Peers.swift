@@ -40,21 +40,24 @@ extension NodeServices: PeerServices {
         switch lives.admit(id, life: life) {
         case .known: return true
         case .late: return false
-        case .first: break
         case .replacing:
             for mailbox in mailboxes {
                 mailbox.send(.call { $0.shard?.peers.leaveRuns(of: id, before: life) })
             }
+            return true
         }
+    }
+
+    func noteLink(to id: UniqueID, life: UInt64, at address: String) {
+        guard let meeting = lives.link(id, life: life, at: address) else { return }
         let (facts, log) = (NodeFacts(storage: storage), log)
         _ = workers.submit {
             do throws(StorageError) {
-                try facts.store(life: life, of: id)
+                try facts.store(meeting, with: id)
             } catch {
                 log.warn("failed to store a member's incarnation", ["reason": .describing(error)])
             }
         }
-        return true
     }
 
     func noteCopy(of node: NodeNumber, _ address: String, life: UInt64, nowNs: UInt64) {
@@ -66,8 +69,8 @@ extension NodeServices: PeerServices {
 
     /// A member remembers a run of this node that the data directory does not: votes, entries and
     /// dots may be forgotten.
-    func noteForgotten(_ life: UInt64, _ now: Now) {
-        guard let own = lives.forgot(life, wallMs: now.wallMs) else { return }
+    func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now) {
+        guard let own = lives.forgot(life, by: id, wallMs: now.wallMs) else { return }
         epochCeiling.note(reachedMs: own)
         for mailbox in mailboxes {
             mailbox.send(
@@ -81,6 +84,7 @@ extension NodeServices: PeerServices {
         _ = workers.submit { [self] in
             do throws(StorageError) {
                 try rollBack()
+                try facts.store(pastLives: lives.pastLives)
                 try facts.store(life: own)
             } catch {
                 fail("this run's number cannot be kept: \(error)")

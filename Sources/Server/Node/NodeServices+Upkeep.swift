@@ -9,6 +9,8 @@ internal import Storage
 internal import Synchronization
 
 extension NodeServices: UpkeepServices {
+    var isVerified: Bool { gaps.load(ordering: .relaxed) == 0 }
+
     /// How long upkeep waits for a loop.
     private static let patienceMs: UInt64 = 1000
 

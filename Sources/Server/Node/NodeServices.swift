@@ -68,7 +68,9 @@ final class NodeServices: Sendable {
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
-        lives = PeerLives(life: past.life, previousLife: past.previousLife, peers: past.peerLives)
+        lives = PeerLives(
+            life: past.life, previousLife: past.previousLife, pastLives: past.pastLives,
+            meetings: past.meetings)
         founding = Founding(isAsked: configuration.current.isFounding)
         reachability = Reachability(
             shards: hosts.count, topology: topology, founding: founding)

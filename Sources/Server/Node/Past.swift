@@ -18,8 +18,10 @@ struct Past {
     let isDoubtful: Bool
     /// Whether some partitions are unverified, since this start or an earlier one.
     let isUnverified: Bool
-    /// The latest run that was met of each other member. Looked up, never iterated.
-    let peerLives: [UniqueID: UInt64]
+    /// The latest connection to each other member. Looked up, never iterated.
+    let meetings: [UniqueID: PeerLives.Meeting]
+    /// The latest runs that the directory accounts for, `previousLife` included.
+    let pastLives: [UInt64]
     /// The number of this run, and its trust horizon: see `Life`.
     let life: UInt64
     /// The number of the run before, as far as the directory knows.
@@ -59,13 +61,15 @@ struct Past {
         }
         self.consensus = consensus
         isUnverified = try !facts.gaps().isEmpty
-        peerLives = try facts.peerLives(of: topology?.members ?? [])
+        meetings = try facts.meetings(with: topology?.members ?? [])
         previousLife = try facts.life()
         let usedMs = max(ceilingMs, previousLife, try facts.trustHorizonMs())
         life = Life.begin(wallMs: now.wallMs, usedMs: usedMs, using: &random)
         epochsUsedMs = ceilingMs
         ceiling = EpochCeiling(reachedMs: max(ceilingMs, life))
         try ceiling.renew(facts, wallMs: now.wallMs)
+        pastLives = try (facts.pastLives() + [previousLife]).suffix(PeerLives.pastLivesMax)
+        try facts.store(pastLives: pastLives)
         try facts.store(life: life)
         try rocks?.renewWitness()
     }

@@ -189,7 +189,7 @@ final class PeerConnection: StreamHandler {
         }
         let welcome = PeerHandshake.Welcome(
             nodeID: own, number: host.number, nonce: nonce,
-            life: services.lives.own.life, code: code(.acceptor),
+            life: services.lives.life, code: code(.acceptor),
             monotonicNs: host.loop.now.monotonicNs)
         state = .awaitingProof(hello, expected: code(.opener))
         stream.write(PeerHandshake.frame(.welcome(welcome)))
@@ -268,7 +268,7 @@ final class PeerConnection: StreamHandler {
     private func verdict(on hello: PeerHandshake.Hello) -> PeerLives.Verdict {
         guard hello.nodeID == services.nodeID else { return services.lives.judge(hello) }
         let address = host.topology.member(id: hello.nodeID)?.peerAddress ?? "another address"
-        let own = services.lives.own.life
+        let own = services.lives.life
         return hello.life == own ? .fine : .copy(address: address, life: own)
     }
 

@@ -57,8 +57,10 @@ protocol PeerServices: AnyObject, Sendable {
     func heardOf(_ hello: PeerHandshake.Hello, at address: SocketAddress, _ topology: Topology)
     /// A member says that this node runs already, at `address`, and which run that is.
     func noteCopy(of node: NodeNumber, _ address: String, life: UInt64, nowNs: UInt64)
-    /// A member remembers a run of this node that the data directory does not.
-    func noteForgotten(_ life: UInt64, _ now: Now)
+    /// This node's control link is connected to a run of the member.
+    func noteLink(to id: UniqueID, life: UInt64, at address: String)
+    /// A member remembers a later run of this node than the hello named.
+    func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now)
     /// Something was learnt about where the member is: all loops try there at once.
     func look(for node: NodeNumber)
     /// For the failure detector: a connection to the node broke.

@@ -170,7 +170,7 @@ final class PeerLink: StreamHandler {
         isAwaiting = true
         silentSeconds = 0
         reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
-        let own = services.lives.own
+        let own = services.lives.greeting(for: nodeID)
         let hello = PeerHandshake.Hello(
             purpose: .member, clusterID: host.topology.clusterID, nodeID: services.nodeID,
             number: host.number,
@@ -241,7 +241,7 @@ final class PeerLink: StreamHandler {
             return drop("refused: this node runs already at \(address)")
         case .forgotten(let life, let code):
             guard isProven(code, hello, life: life, nil) else { return }
-            services.noteForgotten(life, host.loop.now)
+            services.noteForgotten(life, by: nodeID, host.loop.now)
             return drop("this node's data directory is an earlier state of it")
         case .welcome(let welcome):
             let secret = Array(services.configuration.current.clusterSecret.revealed.utf8)
@@ -274,7 +274,7 @@ final class PeerLink: StreamHandler {
             }
             becomeReady(stream, clockNs: welcome.monotonicNs)
             if purpose == .control {
-                services.lives.link(nodeID, life: welcome.life, at: place)
+                services.noteLink(to: nodeID, life: welcome.life, at: place)
             }
         case .hello, .proof: return drop("the handshake is out of order")
         }

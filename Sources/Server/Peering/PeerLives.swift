@@ -7,9 +7,10 @@ internal import Synchronization
 /// Under which numbers the members run, this node included: tells a member that has come back from
 /// a copy beside its original, and from one whose directory was put back. Any thread.
 ///
-/// Each run has a number, and names the one before it in its directory. Who is connected to a run
-/// refuses another of the same node: that is a copy. Who remembers a run that a newcomer's
-/// directory does not know tells it so: its directory is older than that.
+/// Each run has a number. Its hello names the run in which, by its directory, it was last connected
+/// to that member. A member that is connected to a run refuses another of the same node: that is a
+/// copy. A member that remembers a later run than the hello names reports it, and if the directory
+/// does not account for that run, it was rolled back.
 ///
 /// A run that stood still, or was cut off, may have been replaced by a copy meanwhile. Who has let
 /// that one in leaves the other (`Encounter.replacing`), and takes it for a copy from then on.
@@ -25,13 +26,20 @@ final class PeerLives: Sendable {
     /// What a run is that has proven whose it is.
     enum Encounter {
         case known
-        /// The first that is met of the node.
-        case first
         /// The latest, in the place of another one.
         case replacing
         /// A later one has been let in since it began to say who it is.
         case late
     }
+
+    /// The runs of another member and of this node that were connected.
+    struct Meeting: Equatable {
+        var peerLife: UInt64
+        var ownLife: UInt64
+    }
+
+    /// A member reports an own run only if the meeting with it was not stored, so a few are enough.
+    static let pastLivesMax = 64
 
     private struct Peer {
         /// More starts than that within the time that a process stands still are not told apart.
@@ -41,6 +49,10 @@ final class PeerLives: Sendable {
         /// The run that was known before this one. This node may connect to a run before that says
         /// hello, and only a hello shows whether its directory knows of the earlier one.
         var earlierLife: UInt64 = 0
+        /// As it is stored; nil before the first connection.
+        var meeting: Meeting?
+        /// The latest run of this node that the member is known to have met.
+        var ownLife: UInt64?
         /// Runs whose place others have taken.
         var replaced: [UInt64] = []
         /// The run that this node is connected to, and where.
@@ -50,7 +62,7 @@ final class PeerLives: Sendable {
             guard newLife != life else { return .known }
             guard newLife > life else { return .late }
             defer { (earlierLife, life) = (life, newLife) }
-            guard life > 0 else { return .first }
+            guard life > 0 else { return .known }
             replaced = replaced.suffix(Self.replacedMax - 1) + [life]
             return .replacing
         }
@@ -59,6 +71,7 @@ final class PeerLives: Sendable {
     private struct State {
         var life: UInt64
         var previousLife: UInt64
+        var pastLives: [UInt64]
         /// Looked up, never iterated.
         var peers: [UniqueID: Peer] = [:]
         var linkCount = 0
@@ -79,15 +92,23 @@ final class PeerLives: Sendable {
 
     private let state: Mutex<State>
 
-    /// - Parameter peers: the latest run of each member that earlier runs of this node have met.
-    init(life: UInt64, previousLife: UInt64, peers: [UniqueID: UInt64] = [:]) {
-        let peers = peers.mapValues { Peer(life: $0) }
-        state = Mutex(State(life: life, previousLife: previousLife, peers: peers))
+    init(
+        life: UInt64, previousLife: UInt64, pastLives: [UInt64] = [],
+        meetings: [UniqueID: Meeting] = [:]
+    ) {
+        let peers = meetings.mapValues { Peer(life: $0.peerLife, meeting: $0, ownLife: $0.ownLife) }
+        state = Mutex(
+            State(life: life, previousLife: previousLife, pastLives: pastLives, peers: peers))
     }
 
-    /// This run, and the one before it.
-    var own: (life: UInt64, previousLife: UInt64) {
-        state.withLock { ($0.life, $0.previousLife) }
+    /// This run.
+    var life: UInt64 { state.withLock { $0.life } }
+
+    var pastLives: [UInt64] { state.withLock { $0.pastLives } }
+
+    /// What a hello to the member says: this run, and the latest that the member may know of.
+    func greeting(for id: UniqueID) -> (life: UInt64, previousLife: UInt64) {
+        state.withLock { ($0.life, $0.peers[id]?.ownLife ?? $0.previousLife) }
     }
 
     // MARK: Others
@@ -115,11 +136,16 @@ final class PeerLives: Sendable {
         state.withLock { $0.peers[id, default: Peer()].meet(life) }
     }
 
-    /// This node is connected to a run of another.
-    func link(_ id: UniqueID, life: UInt64, at address: String) {
+    /// This node is connected to a run of another. Returns the meeting if it has to be stored.
+    @discardableResult
+    func link(_ id: UniqueID, life: UInt64, at address: String) -> Meeting? {
         state.withLock { state in
-            if state.peers[id]?.linked == nil { state.linkCount += 1 }
-            state.peers[id, default: Peer()].linked = (life, address)
+            var peer = state.peers[id] ?? Peer()
+            if peer.linked == nil { state.linkCount += 1 }
+            let (meeting, stored) = (Meeting(peerLife: life, ownLife: state.life), peer.meeting)
+            (peer.linked, peer.meeting, peer.ownLife) = ((life, address), meeting, state.life)
+            state.peers[id] = peer
+            return meeting == stored ? nil : meeting
         }
     }
 
@@ -153,14 +179,15 @@ final class PeerLives: Sendable {
     /// A member has let this node in.
     func letIn() { state.withLock { $0.takenForCopy = nil } }
 
-    /// A member remembers a run of this node that the directory does not know. Returns the number
-    /// of this run from now on; nil when that was known.
-    func forgot(_ life: UInt64, wallMs: UInt64) -> UInt64? {
+    /// A member remembers a later run of this node than the hello named. Returns the number of this
+    /// run from now on if that shows a rollback; nil if the directory accounts for that run.
+    func forgot(_ life: UInt64, by id: UniqueID, wallMs: UInt64) -> UInt64? {
         state.withLock { state in
-            guard life > state.previousLife, life != state.life,
-                Life.isPlausible(life, wallMs: wallMs)
-            else { return nil }
-            state.previousLife = life
+            guard life != state.life, Life.isPlausible(life, wallMs: wallMs) else { return nil }
+            state.peers[id, default: Peer()].ownLife = life
+            guard !state.pastLives.contains(life) else { return nil }
+            state.pastLives = state.pastLives.suffix(Self.pastLivesMax - 1) + [life]
+            state.previousLife = max(state.previousLife, life)
             if state.life <= life {
                 var random = SeededRandom.fromSystem()
                 state.life = Life.begin(wallMs: wallMs, usedMs: life, using: &random)

@@ -204,6 +204,10 @@ final class BackupKeeper: Sendable {
         let note = BackupNote(
             name: name, cluster: topology.clusterID.description, node: node, epoch: topology.epoch,
             members: topology.activeMembers.map { Int($0.number.rawValue) })
+        // A restore of all members would merge its deleted values back in.
+        guard services.isVerified else {
+            throw .refused(reason: "this node has unverified partitions: wait until it is ready")
+        }
         try checkOwner(of: folder, is: node)
         guard !folder.parts.contains(where: { $0.note?.name == name }) else {
             throw .refused(reason: "\(folder.path) has a backup '\(name)' already")

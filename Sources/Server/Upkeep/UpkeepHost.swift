@@ -32,6 +32,8 @@ protocol UpkeepServices: AnyObject, Sendable {
     var storage: any StorageEngine { get }
     var clock: SharedClock { get }
     var reachability: Reachability { get }
+    /// Whether no partition is withheld as unverified.
+    var isVerified: Bool { get }
     var epochCeiling: EpochCeiling { get }
     var workers: WorkerPool { get }
     var backgroundWorkers: WorkerPool { get }
