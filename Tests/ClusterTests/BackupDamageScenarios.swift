@@ -92,6 +92,20 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(try node.order("backup", "--check", all).contains("sound"))
     }
 
+    @Test func `a corrupt block that fails a backup is repaired from another replica`() throws {
+        let cluster = try Cluster(nodes: 2, ["n": "2"])
+        let all = cluster[0].folder.path("backups")
+        try cluster.waitForRest()
+        try fill(cluster[0])
+        // Flushes the keys to an SST file.
+        try cluster[0].order("backup", cluster[0].folder.path("other"))
+        try corruptTable(in: cluster[1].dataDirectory)
+        try wait(for: "a backup to succeed", within: .seconds(120), every: 500_000) {
+            try cluster[0].martletctl("backup", all).isSuccess
+        }
+        #expect(cluster[1].log.contains("damaged blocks"), "\(cluster[1].log)")
+    }
+
     @Test func `a backup that would share a corrupt file with an earlier one fails`() throws {
         let node = try Server.alone()
         let all = node.folder.path("backups")

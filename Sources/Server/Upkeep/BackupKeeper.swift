@@ -222,6 +222,8 @@ final class BackupKeeper: Sendable {
                 throw .refused(
                     reason: "members or partitions have changed meanwhile: make it again")
             }
+            // From here on a shutdown does not wait.
+            state.withLock { $0.report.state = .checking }
             // Copying notices neither a corrupt block nor a corrupt file of an earlier backup.
             try verify(backup, in: folder, madeOf: storage)
         } catch {
