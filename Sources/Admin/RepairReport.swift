@@ -119,6 +119,10 @@ public struct RepairReport: Sendable {
             case hints
             /// The replica does not have them.
             case missing
+            /// The member's data directory is old or damaged, and has not been compared yet.
+            case unverified
+            /// The member's clock is off, or its timestamps are ahead, as after a flush.
+            case clock
         }
 
         public struct Held: Sendable {

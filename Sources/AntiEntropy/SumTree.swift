@@ -35,6 +35,9 @@ public struct KeySum: Sendable, Hashable {
         self.tombstones = tombstones
     }
 
+    /// How many of the keys have a value, expired or not.
+    public var values: Int { Int(count) - Int(tombstones) }
+
     /// A key was `old`, and is `new`.
     public mutating func replace(_ old: KeyMark, with new: KeyMark) {
         marks = marks &- old.value &+ new.value

@@ -31,7 +31,8 @@ public struct HybridClock: Sendable {
     /// stamped would win over everybody's for as long.
     public var driftMsMax: UInt64
 
-    private var last: Timestamp = .zero
+    /// The latest stamp that was given, observed or passed.
+    public private(set) var last: Timestamp = .zero
     /// No stamp is at or before this, wherever the clock stands.
     private var floor: Timestamp = .zero
 

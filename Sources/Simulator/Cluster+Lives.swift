@@ -29,6 +29,7 @@ extension Cluster {
             cacheBytesMax: options.cacheBytesMax, contextActorsMax: options.contextActorsMax,
             driftMsMax: options.driftMsMax, trustHorizonMs: horizonMs,
             epochsUsedMs: facts.epochCeilingMs)
+        settings.stampsUsedMs = self[index].disk.stampsUsedMs
         settings.hintBytesMax = options.hintBytesMax
         settings.hintAgeMsMax = options.hintAgeMsMax
         settings.purgeRestNs = UInt64(options.purgeRestMs) * 1_000_000

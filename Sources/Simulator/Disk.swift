@@ -184,6 +184,11 @@ struct Disk {
         }
     }
 
+    var stampsUsedMs: UInt64 {
+        let found = scan(.meta, from: StampMark.keysStart, to: StampMark.keysEnd, .unlimited)
+        return StampMark.latestMs(in: found.records.map(\.value))
+    }
+
     /// Partitions of which something may be missing.
     var gaps: [PartitionName] {
         scan(.meta, from: NodeFactKey.gaps, to: NodeFactKey.gapsEnd, .unlimited).records

@@ -52,18 +52,23 @@ struct Scans {
         else { return done(.notHeld) }
         let delayNs = cluster.random.durationNs(
             upToMs: cluster.weather.loadMs * cluster[place.node].diskSlowness)
+        let shards = cluster[place.node].process?.shards ?? []
+        let skips = ScanSkips(joining: shards.map { $0.plane.healing.skips(of: part) })
         cluster.plan(
             .due(place) {
-                var reader = PageReader(
-                    part, flushed: Timestamp(rawValue: topology.flushStamp),
-                    nowMs: cluster.now(place.node).wallMs)
-                for key in cluster[place.node].disk.keys where part.positions.contains(key.position)
-                {
-                    let record = cluster[place.node].disk.records[key] ?? []
-                    guard reader.add(RecordKey.head(of: key), record) else { break }
+                let keys = cluster[place.node].disk.keys
+                let answer = skips.readPage(of: part) { run in
+                    var reader = PageReader(
+                        run, flushed: Timestamp(rawValue: topology.flushStamp),
+                        nowMs: cluster.now(place.node).wallMs)
+                    for key in keys where run.positions.contains(key.position) {
+                        let record = cluster[place.node].disk.records[key] ?? []
+                        guard reader.add(RecordKey.head(of: key), record) else { break }
+                    }
+                    return reader.page.isDamaged ? .unreadable : .page(reader.page)
                 }
-                let page = reader.page
-                done(page.isDamaged ? .unreadable : .page(scan.page(page, of: part)))
+                guard case .page(let page) = answer else { return done(answer) }
+                done(.page(scan.page(page, of: part)))
             }, inNs: delayNs)
     }
 

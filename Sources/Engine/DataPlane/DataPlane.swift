@@ -167,6 +167,7 @@ public struct DataPlane: Sendable {
         if scope.batches.hasStores, !isLate {
             intake.coordinator.objects.trees.each { $0.close(into: add) }
         }
+        if scope.batches.hasStores, let change = scope.markStamps() { add(change) }
         return scope.batches.close()
     }
 

@@ -185,6 +185,10 @@ package enum DeliberateBug: UInt8, CaseIterable, Sendable {
     case purgeReusesActors
     /// A purge leaves the trees as they are.
     case treesOutlivePurge
+    /// The purge watermark follows the clock, although timestamps run ahead of it after a flush.
+    case watermarkFollowsClock
+    /// A deadline that has passed applies to increments that were made later and had not seen it.
+    case expiresUnseenIncrements
     /// A flush leaves the trees as they are.
     case treesOutliveFlush
     /// Counting what is stored looks away from what is stored meanwhile.
@@ -253,6 +257,7 @@ extension DeliberateBug {
             defer { object = incoming }
             return object != incoming
         }
+        if self == .expiresUnseenIncrements { return object.merge(incoming) }
         guard self == .lastWriterWins else { return nil }
         guard object.merge(incoming) else { return false }
         object.dropEntries(upTo: Timestamp(rawValue: object.latestStamp.rawValue &- 1))

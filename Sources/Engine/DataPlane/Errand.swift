@@ -50,8 +50,8 @@ enum HealingErrand: Sendable {
     /// some could not be looked at.
     case settlePast([ObjectKey], Lead, exchange: UInt64)
     case pastSettled(exchange: UInt64, isWhole: Bool)
-    /// This node's own part of a purge that it leads; nil: it could not be done.
-    case purgeAnswered(UInt64, refused: [UInt16]?)
+    /// This node's own part of a purge that it leads.
+    case purgeAnswered(UInt64, PeerMessage)
     /// The partition's tree may not be what the disk holds.
     case suspectTree(PartitionID)
     /// The disk has less of the partition than its tree had.

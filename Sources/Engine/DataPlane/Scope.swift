@@ -1,5 +1,6 @@
 internal import Commands
 internal import Essentials
+internal import Objects
 internal import PeerProtocol
 internal import Placement
 internal import RESP
@@ -17,9 +18,14 @@ struct Scope: Sendable {
     var counters = ShardCounters()
     var batches = Batches()
     var dots: DotSource
+    var stampMark: StampMark
     var work: WorkMeter
     /// What background work of this shard goes by.
     var pacer = Pacer()
+    /// What stores leave for purges, and the number of the last request that a purge has sent.
+    var purgeWatch = PurgeWatch()
+    var purgeCredit = PurgeCredit()
+    var lastPurgeRequest: UInt32 = 0
     var effects: [ShardEffect] = []
     var errands: [Errand] = []
     /// The number of the last scan of objects.
@@ -41,6 +47,7 @@ struct Scope: Sendable {
         self.settings = settings
         self.routing = routing
         dots = DotSource(settings, flushStamp: routing.flushStamp)
+        stampMark = StampMark(earlierMs: settings.stampsUsedMs)
         work = WorkMeter(settings.heavyWork)
     }
 
@@ -139,6 +146,13 @@ struct Scope: Sendable {
 
     /// Up to when values are past their deadlines, in ms since 1970.
     var expiredMs: UInt64 { dots.isClockSound ? now.wallMs : 0 }
+
+    /// Merges a peer's object into a replica's, and says whether that changed it.
+    @inline(__always)
+    func merge(_ incoming: Object, into object: inout Object) -> Bool {
+        if bug != .none, let hasChanged = bug.merge(incoming, into: &object) { return hasChanged }
+        return object.merge(incoming, nowMs: expiredMs)
+    }
 
     // MARK: Peers
 

@@ -27,6 +27,8 @@ public struct ShardSettings: Sendable {
     public var epochCeilingMs: UInt64
     /// No actor epoch of the node's earlier runs is greater, in ms.
     public var epochsUsedMs: UInt64
+    /// No timestamp that earlier runs have stored is later, in ms: see `StampMark`.
+    public var stampsUsedMs: UInt64 = 0
     /// Bytes of hints that this shard keeps; past it the oldest go.
     public var hintBytesMax: Int
     /// Hints that have waited for longer go, too.

@@ -8,10 +8,11 @@ extension Scope {
 
     /// Returns the scan's token. To be called where background work may go on.
     mutating func beginScan(
-        from start: [UInt8], to end: [UInt8], _ limits: ScanLimits
+        from start: [UInt8], to end: [UInt8], _ limits: ScanLimits,
+        _ payer: PurgeCredit.Payer = .pacer
     ) -> UInt64 {
         lastScan += 1
-        pacer.spend(Self.scanCost)
+        spend(Self.scanCost, of: payer)
         effects.append(
             .scan(
                 from: start, to: end, limits, ReadToken(.objects, lastScan),
@@ -20,7 +21,9 @@ extension Scope {
     }
 
     /// What a scan has found is looked at now.
-    mutating func pay(for records: [Record]) { pacer.spend(records.cost - Self.scanCost) }
+    mutating func pay(for records: [Record], _ payer: PurgeCredit.Payer = .pacer) {
+        spend(records.cost - Self.scanCost, of: payer)
+    }
 }
 
 extension [Record] {

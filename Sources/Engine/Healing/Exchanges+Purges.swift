@@ -24,6 +24,17 @@ extension Exchanges {
             .first { !$0.isVerified(sinceNs: sinceNs) }?.peer
     }
 
+    /// Whether the peer was found to hold the same of the partition since then.
+    func isVerified(_ partition: PartitionID, with peer: NodeNumber, sinceNs: UInt64) -> Bool {
+        index(of: partition, peer).map { pairs[$0].isVerified(sinceNs: sinceNs) } ?? false
+    }
+
+    /// Whether this node may lack writes of the partition, or hold purged ones. It then takes no
+    /// part in a purge, not even as the only replica that its stored topology knows.
+    func isUnverified(_ partition: PartitionID, _ scope: borrowing Scope) -> Bool {
+        scope.routing.gaps.contains(partition) || mayBePast(partition)
+    }
+
     /// The partition is to be compared unless it was since then.
     mutating func compareSoon(_ partition: PartitionID, sinceNs: UInt64, _ nowNs: UInt64) {
         for index in pairs.indices[firstIndex(of: partition)...] {

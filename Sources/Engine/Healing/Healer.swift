@@ -58,7 +58,8 @@ struct Healer: Sendable {
     ) {
         offers.tick(&scope)
         exchanges.tick(keeper, offers, &coordinator.objects, &scope)
-        purges.tick(keeper, coordinator.writes, &exchanges, &coordinator.objects, &scope)
+        purges.tick(
+            keeper, coordinator.writes, &exchanges, &participant, &coordinator.objects, &scope)
         participant.tick(&coordinator.objects, &scope)
         treesWakeNs = .max
         coordinator.objects.trees.each { $0.tick(&treesWakeNs, &scope) }
@@ -79,16 +80,17 @@ struct Healer: Sendable {
     /// Another topology holds.
     mutating func follow(_ change: Routing.Change, _ scope: inout Scope) {
         exchanges.follow(&scope)
+        purges.follow(&scope)
         guard change.hasDepartures else { return }
         for partition in scope.routing.partitioning.all where scope.isOfThisShard(partition) {
-            purges.noteDeparted(in: partition, isNews: true)
+            purges.noteDeparted(in: partition, isNews: true, scope)
         }
     }
 
     mutating func split(_ split: Split, _ scope: inout Scope) {
         exchanges.split(split)
         offers.refuseAll(&scope)
-        purges.split(split)
+        purges.split(split, &scope)
         freshness.split(split)
     }
 
@@ -122,7 +124,7 @@ struct Healer: Sendable {
     /// Nobody waits for answers of a node that cannot be reached any more.
     mutating func noteLost(_ node: NodeNumber, _ scope: inout Scope) {
         exchanges.noteLost(node, &scope)
-        purges.noteLost(node)
+        purges.noteLost(node, &scope)
         pastKeys.noteLost(node, &scope)
         freshness.noteLost(node, &exchanges, &scope)
     }
@@ -149,7 +151,12 @@ struct Healer: Sendable {
         guard scope.routing.acceptsHealing(asker.header, of: partition) else {
             return scope.refuse(id, .epoch, link)
         }
-        if case .cut(_, let cutMs) = question {
+        let isForPurge = QuestionKind(of: id) == .purge
+        if isForPurge, exchanges.isUnverified(partition, scope) {
+            scope.refuse(id, .unreadable, link)
+        } else if isForPurge, case .cut(_, let cutMs) = question {
+            participant.answerClock(cutMs: cutMs, id, link, &scope)
+        } else if case .cut(_, let cutMs) = question {
             answerCut(cutMs, of: partition, asker, coordinator.objects, &scope)
         } else if case .hints = question {
             let isFree = keeper.keepsNothing(of: partition, coordinator.writes, scope)
@@ -167,19 +174,23 @@ struct Healer: Sendable {
         _ objects: inout ObjectStore, _ scope: inout Scope
     ) {
         let (id, node, link) = (asker.id, asker.node, asker.link)
+        // A purge does not wait for its turn: the exchanges of a hot partition hardly ever end.
+        let isForPurge = QuestionKind(of: id) == .purge
         switch question {
         case .sums(_, let scale, let span, let nodes):
             // Below the root there are differences to be sent, by one after the other.
             let isRoot = scale == 0 && Int(span) == Segments.count(of: scope.routing.partitioning)
-            guard isRoot || admits(node, to: partition, &scope) else {
+            guard isRoot || isForPurge || admits(node, to: partition, &scope) else {
                 return scope.refuse(id, .overloaded, link)
             }
             let isEqual = exchanges.answer(
                 id, nodes, span: Int(span), scale: Int(scale), about: partition, from: node,
                 link: link, objects, &scope)
-            if isRoot || isEqual { offers.release(node, from: partition, scope.now.monotonicNs) }
+            if !isForPurge, isRoot || isEqual {
+                offers.release(node, from: partition, scope.now.monotonicNs)
+            }
         case .keys(_, let from, let to, let comparison, let scale, let digests):
-            guard admits(node, to: partition, &scope) else {
+            guard isForPurge || admits(node, to: partition, &scope) else {
                 return scope.refuse(id, .overloaded, link)
             }
             offers.answer(
@@ -213,9 +224,7 @@ struct Healer: Sendable {
         case (.freshness, .treeTold(_, .behind(let cutMs))):
             noteCut(cutMs, answering: id, by: node, &objects, &scope)
         case (.freshness, .treeTold): noteCut(nil, answering: id, by: node, &objects, &scope)
-        case (.purge, .treeTold(_, .differing(let places))):
-            purges.note(id, places, by: node, &participant, &objects, &scope)
-        case (.purge, _): purges.note(id, nil, by: node, &participant, &objects, &scope)
+        case (.purge, _): purges.note(answer, to: id, from: node, &participant, &objects, &scope)
         case (.exchange, .treeTold(_, .differing(let places))):
             exchanges.noteCompared(id, places, &objects, &scope)
         case (.exchange, .treeTold(_, .wanted(let places, let until))):
@@ -292,12 +301,12 @@ struct Healer: Sendable {
             pastKeys.begin(keys, leads, exchange: exchange, &scope)
         case .pastSettled(let exchange, let isWhole):
             exchanges.noteSettled(exchange, isWhole: isWhole, &objects, &scope)
-        case .purgeAnswered(let id, let refused):
-            purges.note(id, refused, by: scope.routing.node, &participant, &objects, &scope)
+        case .purgeAnswered(let id, let answer):
+            purges.note(answer, to: id, from: scope.routing.node, &participant, &objects, &scope)
         case .suspectTree(let partition): objects.trees.each { $0.suspect(partition, scope) }
         case .readAnew(let partition): objects.readAnew(partition, scope)
         case .lookedOver(let partition): exchanges.doubt(partition, nowNs)
-        case .departedFound(let partition): purges.noteDeparted(in: partition, isNews: false)
+        case .departedFound(let partition): purges.noteDeparted(in: partition, isNews: false, scope)
         }
     }
 }

@@ -1,4 +1,5 @@
 package import AntiEntropy
+package import Causality
 public import Essentials
 public import Membership
 internal import PeerProtocol
@@ -61,6 +62,20 @@ public struct HealingStatus {
     package func hasGap(at position: Position) -> Bool {
         scope.routing.gaps.contains(scope.routing.partitioning.partition(of: position))
     }
+
+    /// The purge watermark; nil while this replica may be behind a purge.
+    package func watermarkMs(at position: Position) -> UInt64? {
+        let partition = scope.routing.partitioning.partition(of: position)
+        guard !healer.exchanges.isUnverified(partition, scope) else { return nil }
+        return coordinator.objects.trees.whole.cutMs(of: partition)
+    }
+
+    /// How far the hybrid clock is ahead of the common one.
+    package var stampsAheadMs: UInt64 {
+        max(scope.latestStampMs, scope.now.wallMs) - scope.now.wallMs
+    }
+
+    package var stampLimit: Timestamp { scope.dots.stampLimit(scope.now) }
 
     /// Of the keys that both keep; nil as long as the tree is not known.
     package func root(of partition: PartitionID, with peer: NodeNumber) -> KeySum? {

@@ -23,6 +23,10 @@ struct Offers: Sendable {
         let digests: SegmentDigests
         let deadlineNs: UInt64
         var stage: Stage
+        var payer = PurgeCredit.Payer.pacer
+
+        /// Whether a purge waits for it: see `PurgeComparison`.
+        var isForPurge: Bool { QuestionKind(of: id) == .purge }
     }
 
     private enum Stage: Sendable {
@@ -38,6 +42,7 @@ struct Offers: Sendable {
     /// Some more records than the other side has sent digests of: it will offer the rest again.
     /// They are looked at in one go, so with more of them clients would wait.
     private static let chunkMax = ScanLimits(entriesMax: 320, bytesMax: 320 << 10)
+    private static let purgeChunkMax = ScanLimits(entriesMax: 1280, bytesMax: 320 << 10)
 
     /// Who compares a partition with this replica. Others have the same, as a rule: they come
     /// later, and find nothing to do.
@@ -142,8 +147,14 @@ struct Offers: Sendable {
     private mutating func goOn(_ scope: inout Scope) {
         for index in offers.indices {
             guard case .waiting(let from, let to) = offers[index].stage else { continue }
-            guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
-            let token = scope.beginScan(from: from, to: to, Self.chunkMax)
+            if offers[index].isForPurge {
+                guard let payer = scope.purgePayer(orWakeAt: &wakeNs) else { return }
+                offers[index].payer = payer
+            } else if !scope.mayWorkInBackground(orWakeAt: &wakeNs) {
+                continue
+            }
+            let limits = offers[index].isForPurge ? Self.purgeChunkMax : Self.chunkMax
+            let token = scope.beginScan(from: from, to: to, limits, offers[index].payer)
             offers[index].stage = .reading(token: token)
         }
     }
@@ -158,17 +169,22 @@ struct Offers: Sendable {
         }
         guard let index else { return false }
         let offer = offers[index]
-        guard case .chunk(let records, let next) = outcome else {
+        guard case .chunk(let records, let next) = outcome,
+            // A purge relies on being sent everything that it lacks.
+            !offer.isForPurge || !exchanges.mayBePast(offer.replicas.partition)
+        else {
             offers.remove(at: index)
             scope.refuse(offer.id, .unreadable, offer.link)
             return true
         }
-        scope.pay(for: records)
+        scope.pay(for: records, offer.payer)
         let (own, held) = scope.digest(
             records.filter(by: offer.share), in: offer.digests.indices, scale: offer.scale,
             salt: offer.id)
         let difference = offer.digests.compare(with: own, insists: offer.comparison != .usual)
-        scope.pacer.noteCompared(keys: held.count - difference.missed.count)
+        if !offer.isForPurge {
+            scope.pacer.noteCompared(keys: held.count - difference.missed.count)
+        }
         var wanted = difference.wanted
         if scope.bug == .wantsNothingNew {
             wanted = (0..<offer.digests.count).filter { !wanted.contains($0) }
@@ -180,7 +196,7 @@ struct Offers: Sendable {
                 || exchanges.mayBePast(offer.replicas.partition)
             ? [] : difference.missed.map { held[$0] }
         let entries = missed.entries
-        if offer.comparison == .insisting, wanted.isEmpty, entries.isEmpty {
+        if offer.comparison == .insisting, !offer.isForPurge, wanted.isEmpty, entries.isEmpty {
             // The keys are the same, and leaves were not: a tree speaks of what the disk has lost.
             scope.errands.append(.healing(.suspectTree(offer.replicas.partition)))
         }

@@ -12,6 +12,10 @@ public enum PurgeObstacle: Sendable, CaseIterable {
     case keepsHints
     /// The replica does not hold the tombstones as this node does.
     case holdsOthers
+    /// The member's directory is old or damaged, and has not been compared yet.
+    case unverified
+    /// The member's clock is off, or its timestamps are ahead, as after a flush.
+    case clock
 }
 
 /// What a shard holds of deleted and expired keys, and who keeps it from being deleted.

@@ -5,8 +5,8 @@ internal import PeerProtocol
 internal import Placement
 internal import Records
 
-/// A replica's part in deleting tombstones: it says which of them it holds on its disk, and deletes
-/// them when all replicas do. See `Purges`.
+/// A member's part in a `PurgeRound`: it reports and advances its hybrid clock. As a replica it
+/// says which tombstones it holds on its disk, and deletes them when all replicas do.
 ///
 /// Confined to its shard.
 struct PurgeParticipant: Sendable {
@@ -24,13 +24,21 @@ struct PurgeParticipant: Sendable {
         /// They are to be deleted; nil: only looked at.
         let cutMs: UInt64?
         var next = 0
+        /// Records before this place have been asked for.
+        var requested = 0
         /// The places of those that are not as the asker has them.
         var refused: [UInt16] = []
         /// The last batch that has made any of them what it is.
         var batch: UInt64 = 0
     }
 
+    /// In place of a watermark, asks for the member's latest timestamp. Releases that answer a
+    /// purge's `cut` request like any other have no later watermark, so they report nothing.
+    static let probe = UInt64.max
+
     private static let tasksMax = 64
+    /// Records that are loaded together, since each load takes a pass of the loop at least.
+    private static let loadsMax = 256
 
     /// By a number that only this machine knows. Looked up and never iterated.
     private var tasks: [UInt64: Work] = [:]
@@ -40,6 +48,16 @@ struct PurgeParticipant: Sendable {
     /// Own answers that wait for their batches.
     private var unsettled: [(id: UInt64, refused: [UInt16], hold: Hold)] = []
     private(set) var wakeNs = UInt64.max
+
+    /// Answers a purge's `cut` request: the probe, or the watermark that the round is going to set.
+    func answerClock(cutMs: UInt64, _ id: UInt64, _ link: LinkID, _ scope: inout Scope) {
+        guard cutMs == Self.probe || scope.passWatermark(cutMs) else {
+            return scope.refuse(id, .clock, link)
+        }
+        let told: TreeAnswer =
+            cutMs == Self.probe ? .behind(cutMs: scope.latestStampMs) : .differing([])
+        scope.effects.append(.answer(link, .treeTold(id: id, told), after: .none))
+    }
 
     mutating func begin(
         _ tombstones: [PeerTombstone], cutMs: UInt64?, _ id: UInt64, for asker: Asker,
@@ -53,7 +71,8 @@ struct PurgeParticipant: Sendable {
         }
         guard tasks.count < Self.tasksMax else {
             guard case .peer(let link) = asker else {
-                return scope.errands.append(.healing(.purgeAnswered(id, refused: nil)))
+                return scope.errands.append(
+                    .healing(.purgeAnswered(id, .refused(id: id, .overloaded))))
             }
             return scope.refuse(id, .overloaded, link)
         }
@@ -73,7 +92,7 @@ struct PurgeParticipant: Sendable {
     mutating func goOn(_ number: UInt64, _ objects: inout ObjectStore, _ scope: inout Scope) {
         guard var task = tasks[number] else { return }
         while task.next < task.tombstones.count {
-            guard scope.mayWorkInBackground(orWakeAt: &wakeNs) else {
+            guard let payer = scope.purgePayer(orWakeAt: &wakeNs) else {
                 tasks[number] = task
                 return waiting.append(number)
             }
@@ -87,11 +106,12 @@ struct PurgeParticipant: Sendable {
                 continue
             }
             guard let slot = objects.find(key, &scope) else {
+                loadAhead(&task, &objects, &scope)
                 tasks[number] = task
                 if !objects.park(.tombstone(number), for: key, &scope) { interrupt(number) }
                 return
             }
-            scope.pacer.spend(Pacer.recordCost)
+            scope.spend(Pacer.recordCost, of: payer)
             // The sweeper may not have come by yet.
             objects.expire(slot: slot, &scope)
             if !objects.holds(tombstone, slot: slot) {
@@ -109,6 +129,20 @@ struct PurgeParticipant: Sendable {
         }
         tasks[number] = nil
         finish(task, &scope)
+    }
+
+    /// Asks for the records that follow the next one, as far as that leaves room for clients.
+    private func loadAhead(_ task: inout Work, _ objects: inout ObjectStore, _ scope: inout Scope) {
+        guard task.requested <= task.next else { return }
+        task.requested = task.next + 1
+        let end = min(task.next + Self.loadsMax, task.tombstones.count)
+        while task.requested < end, objects.parkedCount < scope.settings.parkedMax / 16 {
+            let key = ObjectKey(task.tombstones[task.requested].key)
+            task.requested += 1
+            guard objects.look(for: key) == nil, scope.routing.replicas(of: key).isStoredHere
+            else { continue }
+            guard objects.park(.expiry, for: key, &scope) else { return }
+        }
     }
 
     /// The record of the tombstone that is next cannot be had.
@@ -139,8 +173,16 @@ struct PurgeParticipant: Sendable {
     mutating func settle(_ scope: inout Scope) {
         guard !unsettled.isEmpty else { return }
         for one in unsettled where scope.batches.isReached(one.hold) {
-            scope.errands.append(.healing(.purgeAnswered(one.id, refused: one.refused)))
+            let answer = PeerMessage.treeTold(id: one.id, .differing(one.refused))
+            scope.errands.append(.healing(.purgeAnswered(one.id, answer)))
         }
         unsettled.removeAll { scope.batches.isReached($0.hold) }
+    }
+}
+
+extension Scope {
+    /// Makes every timestamp to come later than the watermark; false if that is too far ahead.
+    mutating func passWatermark(_ cutMs: UInt64) -> Bool {
+        cutMs < dots.stampLimit(now).wallMs && dots.accepts(Timestamp(wallMs: cutMs + 1), now)
     }
 }

@@ -66,7 +66,9 @@ struct HintKeeper: Sendable {
     /// where that is not, it is written at least.
     func object(of key: ObjectKey, _ scope: inout Scope) -> (Object, batch: UInt64) {
         var object = Object()
-        for copy in cache[key]?.copies ?? [] { _ = object.merge(copy.object) }
+        for copy in cache[key]?.copies ?? [] {
+            _ = object.merge(copy.object, nowMs: scope.expiredMs)
+        }
         object.expire(nowMs: scope.now.wallMs)
         return (object, cache[key]?.batch ?? scope.batches.written)
     }
@@ -250,13 +252,14 @@ struct HintKeeper: Sendable {
     ) {
         var stored = record
         var sizeBefore: Int?
+        let nowMs = scope.expiredMs
         let isChanged = cache.update(key) { entry in
             guard let index = entry.copies.firstIndex(where: { $0.target == target }) else {
                 entry.copies.append(HintCache.Copy(target: target, object: object, size: 0))
                 return true
             }
             sizeBefore = entry.copies[index].size
-            guard entry.copies[index].object.merge(object) else { return false }
+            guard entry.copies[index].object.merge(object, nowMs: nowMs) else { return false }
             if entry.copies[index].object != object {
                 stored = entry.copies[index].object.encoded()
             }

@@ -20,6 +20,9 @@ struct Trees: Sendable {
     /// After a first suspicion; then twice as long each time, up to this part of a scrub's period.
     private static let trustNs: UInt64 = 10_000_000_000
     private static let trustPart: UInt64 = 32
+    /// Bounds of a run of segments with tombstones: its leaves, and keys between two of them.
+    private static let runLeavesMax = 1024
+    private static let betweenMax = 64
     /// Numbers below are those of what a start writes.
     static let numbersStart: UInt64 = 1 << 20
 
@@ -122,7 +125,12 @@ struct Trees: Sendable {
         trees[partition.index].isKnown ? trees[partition.index] : nil
     }
 
-    /// The same whether it is known or not: good enough to tell where there are many keys.
+    /// Whether the partition is known to hold nothing but tombstones.
+    func hasNoValues(in partition: PartitionID) -> Bool {
+        trees[partition.index].isKnown && trees[partition.index].total.values == 0
+    }
+
+    /// The tree, whether it is known or not: good enough to tell where there are many keys.
     func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
 
     /// The next segments of the partition that have tombstones, from a record key on, as a range
@@ -136,7 +144,16 @@ struct Trees: Sendable {
             of: RecordKey.position(of: from), partitioning, scale: tree.scale)
         let leaves = tree.leaves[first...]
         guard let start = leaves.firstIndex(where: { $0.tombstones > 0 }) else { return nil }
-        let end = leaves[start...].firstIndex { $0.tombstones == 0 } ?? leaves.endIndex
+        // To read a few keys in between is cheaper than to begin another scan.
+        var (end, between) = (start + 1, 0)
+        for leaf in end..<min(leaves.endIndex, start + Self.runLeavesMax) {
+            if leaves[leaf].tombstones > 0 {
+                (end, between) = (leaf + 1, 0)
+            } else {
+                between += Int(leaves[leaf].count)
+                if between > Self.betweenMax { break }
+            }
+        }
         return KeyRange(
             from: start == first ? from : name(of: start, partition),
             to: end == leaves.endIndex ? RecordKey.end(of: last) : name(of: end, partition))

@@ -26,6 +26,8 @@ private struct Vnode: Sendable {
     /// While the disk is being counted: `keyChange` when that began, and the deadlines that have
     /// come and gone since.
     var recount: (keyChange: Int, deadlines: DeadlineTally)?
+    /// Nil unless the partition was without values at some time in this run.
+    var lifetime: LifetimeBound?
 
     init(nowMs: UInt64) { deadlines = DeadlineTally(nowMs: nowMs) }
 
@@ -97,7 +99,7 @@ public struct Vnodes: Sendable {
                 part.keyChange = vnode.keyChange.share(place, of: count)
                 part.keysBefore = vnode.keysBefore?.share(place, of: count)
                 part.deadlines = vnode.deadlines.share(place, of: count)
-                (part.isGuessed, part.recount) = (true, nil)
+                (part.isGuessed, part.recount, part.lifetime) = (true, nil, nil)
                 return part
             }
         }
@@ -143,17 +145,28 @@ public struct Vnodes: Sendable {
         return count
     }
 
+    /// True only if every value of the partition is past its deadline.
+    func hasExpired(_ partition: PartitionID, nowMs: UInt64) -> Bool {
+        partition.index < vnodes.count
+            && vnodes[partition.index].lifetime?.isOver(nowMs: nowMs) ?? false
+    }
+
     private mutating func open(_ partitioning: Partitioning, _ nowMs: UInt64) {
         guard vnodes.count != partitioning.count else { return }
         vnodes = Array(repeating: Vnode(nowMs: nowMs), count: partitioning.count)
     }
 
+    /// - Parameter trees: as they were before this change.
     mutating func note(
         _ position: Position, _ partitioning: Partitioning, from old: Lifetime, to new: Lifetime,
-        nowMs: UInt64
+        nowMs: UInt64, _ trees: borrowing Trees
     ) {
         open(partitioning, nowMs)
         let partition = partitioning.partition(of: position).index
+        if old == .over, trees.hasNoValues(in: partitioning.partition(of: position)) {
+            vnodes[partition].lifetime = LifetimeBound()
+        }
+        vnodes[partition].lifetime?.note(from: old, to: new)
         vnodes[partition].keyChange += (new == .over ? 0 : 1) - (old == .over ? 0 : 1)
         if case .until(let deadlineMs) = old { vnodes[partition].noteDeadline(-1, at: deadlineMs) }
         if case .until(let deadlineMs) = new { vnodes[partition].noteDeadline(1, at: deadlineMs) }

@@ -28,6 +28,9 @@ public struct KeyScan: Sendable {
         public var next: ScanCursor?
         /// Some of what lies in these positions cannot be read.
         public var isDamaged = false
+        /// What this node has read for it. Not sent to others.
+        var recordCount = 0
+        var byteCount = 0
 
         public init() {}
     }

@@ -33,7 +33,8 @@ public struct KeyWalk: Sendable {
 
     /// The marks, the size and the line ends of a bulk string.
     public static let bulkOverhead = 10
-    /// Records to look at in one step of RANDOMKEY: most are live.
+    /// Records to look at in the first step of RANDOMKEY: most are live. Each further step looks
+    /// at four times as many.
     private static let randomKeyRecords = 100
 
     private init(_ aim: Aim, _ scan: KeyScan, rest: ClosedRange<Position>? = nil) {
@@ -84,6 +85,7 @@ public struct KeyWalk: Sendable {
             return goOn(after: page) ?? .end(.array(found))
         case .first:
             if let key = page.keys.first { return .end(.bulk(key)) }
+            scan.recordsMax = min(4 * scan.recordsMax, KeyScan.pageRecordsMax)
             if let step = goOn(after: page) { return step }
             guard let rest else { return .end(.null) }
             self.rest = nil

@@ -11,11 +11,9 @@ public struct PageReader {
     private let flushed: Timestamp
     private let nowMs: UInt64
     public private(set) var page = KeyScan.Page()
-    private var records = 0
-    private var bytes = 0
     private var last: ScanCursor?
     /// Bytes of records, and so of keys, of one page.
-    private static let bytesMax = 4 << 20
+    static let bytesMax = 4 << 20
 
     /// - Parameter flushed: what was written up to this stamp is dropped, though its record may be
     ///   there yet.
@@ -33,16 +31,16 @@ public struct PageReader {
         // Nil for records of other kinds, which belong to the head before them.
         guard let key = try? RecordKey.parseHead(recordKey) else { return true }
         let isFull =
-            records >= min(scan.recordsMax, KeyScan.pageRecordsMax) || bytes >= Self.bytesMax
-            || page.keys.count >= scan.keysMax
+            page.recordCount >= min(scan.recordsMax, KeyScan.pageRecordsMax)
+            || page.byteCount >= Self.bytesMax || page.keys.count >= scan.keysMax
         let cursor = ScanCursor(before: key.position)
         if isFull, cursor != last {
             page.next = cursor
             return false
         }
         last = cursor
-        records += 1
-        bytes += recordKey.count + record.count
+        page.recordCount += 1
+        page.byteCount += recordKey.count + record.count
         guard isWanted(key.bytes) else { return true }
         switch isLive(record) {
         case true?: page.keys.append(key.bytes)

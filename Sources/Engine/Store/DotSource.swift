@@ -61,6 +61,9 @@ struct DotSource: Sendable {
     /// The last stamp that may be given or taken.
     func stampLimit(_ now: Now) -> Timestamp { clock.limit(wallMs: now.wallMs) }
 
+    /// The latest that was given or taken, as far as others would accept it.
+    func latestStamp(_ now: Now) -> Timestamp { min(clock.last, stampLimit(now)) }
+
     /// What is written instead of one that no clock can have given.
     var settledStamp: Timestamp { clock.least }
 

@@ -226,7 +226,7 @@ struct ObjectStore: Sendable {
             }
             vnodes.note(
                 cache[slot].key.position, scope.routing.partitioning, from: before, to: after,
-                nowMs: scope.now.wallMs)
+                nowMs: scope.now.wallMs, trees.whole)
         }
         let name = RecordKey.head(of: cache[slot].key)
         let (position, old, new) = cache.look(slot) { slot in
@@ -237,6 +237,7 @@ struct ObjectStore: Sendable {
         for _ in 0..<scope.bug.timesCounted(isMerged: given != nil) {
             trees.note(position, name, from: old, to: new, scope.bug)
         }
+        scope.noteForPurges(position, from: old, to: new)
         scope.effects.append(.write(.put(.objects, key: name, value: record)))
         return record
     }
@@ -299,6 +300,7 @@ struct ObjectStore: Sendable {
         _ incoming: Object, _ record: [UInt8], slot: Int, isAnswer: Bool = false,
         _ scope: inout Scope
     ) -> PeerMessage.Refusal? {
+        noteForPurges(incoming, slot: slot, &scope)
         guard scope.dots.accepts(incoming.latestStamp, scope.now) else {
             scope.counters.stampsRefused += 1
             return .clock
@@ -326,7 +328,7 @@ struct ObjectStore: Sendable {
         let wasCut =
             !cache[slot].isStandIn && cache.noticeAmnesia(incoming.context, slot: slot, &scope)
         if !isAnswer { keepForReader(slot: slot, &scope) }
-        guard merge(incoming, slot: slot, scope.bug) else { return nil }
+        guard scope.merge(incoming, into: &cache[slot].object) else { return nil }
         if cache[slot].overwriter != 0 { noteContest(slot: slot, &scope) }
         // A read merges all copies before it lets anything expire: see `ReadCoordinator`.
         if !isAnswer { cache[slot].object.expire(nowMs: scope.expiredMs) }
@@ -335,14 +337,6 @@ struct ObjectStore: Sendable {
         let isIncoming = record != nil && cache.look(slot) { $0.object == incoming }
         store(slot: slot, given: isIncoming ? record : nil, &scope)
         return nil
-    }
-
-    /// Says whether anything changed.
-    private mutating func merge(_ incoming: Object, slot: Int, _ bug: DeliberateBug) -> Bool {
-        if bug != .none, let hasChanged = bug.merge(incoming, into: &cache[slot].object) {
-            return hasChanged
-        }
-        return cache[slot].object.merge(incoming)
     }
 
     /// Lets this node go on with the key under an actor that was never used.
@@ -400,7 +394,7 @@ struct ObjectStore: Sendable {
         let (before, after) = cache.look(slot) { $0.noteLifetime() }
         vnodes.note(
             key.position, scope.routing.partitioning, from: before, to: after,
-            nowMs: scope.now.wallMs)
+            nowMs: scope.now.wallMs, trees.whole)
         cache.resize(slot, writtenBatch: evictableBatch(&scope))
         scope.write(.delete(.objects, key: name))
         return actor
@@ -518,7 +512,7 @@ struct ObjectStore: Sendable {
             cache[slot].object = object
         } else {
             keepForReader(slot: slot, &scope)
-            _ = cache[slot].object.merge(object)
+            _ = cache[slot].object.merge(object, nowMs: scope.expiredMs)
         }
         pin(slot)
         cache.resize(slot, writtenBatch: written)

@@ -48,6 +48,12 @@ extension NodeFacts {
         return true
     }
 
+    /// No timestamp that earlier runs have stored is later, in ms since 1970.
+    func stampsUsedMs() throws(StorageError) -> UInt64 {
+        let found = try records(in: .meta, from: StampMark.keysStart, to: StampMark.keysEnd)
+        return StampMark.latestMs(in: found.map(\.value))
+    }
+
     private func flushMarks() throws(StorageError) -> [FlushMark] {
         var marks: [FlushMark] = []
         let found = try records(in: .meta, from: FlushMark.keysStart, to: FlushMark.keysEnd)

@@ -28,11 +28,16 @@ extension Shard: KeyHost {
         let mailbox = services.mailboxes[index]
         let done = Confined(done, to: loop)
         let flushed = Timestamp(rawValue: topology.flushStamp)
-        let isAccepted = services.workers.submit {
-            let answer = Self.readPage(scan, flushed: flushed, services)
-            mailbox.send(.call { _ in done.value(answer) })
+        services.gather(origin: index, { $0.dataPlane.healing.skips(of: scan) }) {
+            _, parts in
+            let isAccepted = services.workers.submit {
+                let answer = ScanSkips(joining: parts).readPage(of: scan) {
+                    Self.readPage($0, flushed: flushed, services)
+                }
+                mailbox.send(.call { _ in done.value(answer) })
+            }
+            if !isAccepted { done.value(Self.overloaded) }
         }
-        if !isAccepted { done.value(Self.overloaded) }
     }
 
     private static func readPage(

@@ -190,10 +190,12 @@ public final class Node {
         let trees: FoundTrees
         let gaps: [PartitionName]
         let promise: Preparation?
+        let stampsUsedMs: UInt64
         let split = configuration.memorySplit
         let treeScaleMax = Segments.scaleMax(bytesMax: split.trees)
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
+            stampsUsedMs = try facts.stampsUsedMs()
             hints = try HintReading.accounts(in: storage)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
@@ -208,6 +210,7 @@ public final class Node {
             driftMsMax: UInt64(configuration.clockDriftMsMax),
             valueSizeMax: configuration.valueBytesMax, trustHorizonMs: past.life,
             epochCeilingMs: past.ceiling.currentMs, epochsUsedMs: past.epochsUsedMs)
+        settings.stampsUsedMs = stampsUsedMs
         settings.shards = services.shardCount
         settings.treeScaleMax = treeScaleMax
         settings.confirmsEpoch = true

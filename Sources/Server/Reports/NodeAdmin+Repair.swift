@@ -135,6 +135,8 @@ extension RepairReport.Tombstones.Obstacle {
             case .differs: .differs
             case .keepsHints: .hints
             case .holdsOthers: .missing
+            case .unverified: .unverified
+            case .clock: .clock
             }
     }
 }

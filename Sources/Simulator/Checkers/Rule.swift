@@ -35,6 +35,8 @@ enum Rule: String, CaseIterable, Sendable {
     case stateMachineSafety = "state machine safety"
     case treesMatchData = "trees are the data's"
     case purgedStaysGone = "purged stays gone"
+    case watermarksCover = "watermarks cover"
+    case oldDeadlinesEnd = "old deadlines end"
     case replicasHealUnread = "replicas heal unread"
     case equalRoots = "equal roots"
     case repairsBounded = "repairs bounded"

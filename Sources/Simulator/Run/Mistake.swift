@@ -78,7 +78,8 @@ enum Mistake: Sendable {
             .skipsReadRepair:
             .noTrees
         case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
-            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors:
+            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors,
+            .watermarkFollowsClock, .expiresUnseenIncrements:
             .purges
         case .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept: [.purges, .quorums]
         case .trustsBeingAlone: [.purges, .oneNode]

@@ -60,6 +60,8 @@ extension PlantedBug {
         case .stopsAskingForCuts, .takesUnreadableForKept: [.purgedStaysGone]
         case .trustsBeingAlone: [.nothingLost]
         case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
+        case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
+        case .expiresUnseenIncrements: [.oldDeadlinesEnd]
         // A request in flight brings the value back, or shows it.
         case .purgesAtOnce: [.purgedStaysGone, .plainCommands]
         // The new write takes a dot that was purged.

@@ -83,9 +83,10 @@ public struct PlantedBug: Sendable {
             .actsInContests, .ignoresUncovered, .readsShowUnderWay, .overtakesInTurns,
             .loadsChangeOrder:
             [.pipelines]
-        case .flushKeepsMemory, .repliesBeforeSync, .checksBeforeSync, .treesOutliveFlush:
+        case .flushKeepsMemory, .repliesBeforeSync, .checksBeforeSync, .treesOutliveFlush,
+            .watermarkFollowsClock:
             [.flushes]
-        case .standInGoesOn, .standInReusesActors: [.data]
+        case .standInGoesOn, .standInReusesActors, .expiresUnseenIncrements: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
@@ -227,6 +228,8 @@ public struct PlantedBug: Sendable {
     /// Of those that are about copying in bulk, and keyspaces with an n of their own.
     private static func latestDescription(of bug: DeliberateBug) -> (String, Int) {
         switch bug {
+        case .watermarkFollowsClock: ("the purge watermark ignores a flush's timestamps", 100)
+        case .expiresUnseenIncrements: ("a purged deadline expires a new counter", 300)
         case .purgesWhileSeeding: ("tombstones go while a newcomer has what they delete", 3000)
         case .seedsWithoutTree: ("what is copied in bulk is in no tree", 100)
         case .shedsNothing: ("a replica keeps keys that have fewer replicas by now", 100)

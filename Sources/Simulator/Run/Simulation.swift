@@ -25,6 +25,7 @@ final class Simulation {
     private var keyspaces: KeyspaceAdmins
     private let pipelines: Pipelines?
     private let scanner: Scanner
+    private var renewals: Renewals?
     private let reshaping: Reshaping?
     /// What happens instead in runs about agreement.
     private let storm: Storm?
@@ -54,6 +55,7 @@ final class Simulation {
         keyspaces = KeyspaceAdmins(scene, plan.keyspaces)
         pipelines = plan.pipelines.map { [scene] in Pipelines(scene, $0, &random) }
         scanner = Scanner(scene, &random)
+        renewals = Renewals(scene.cluster, mistake)
         reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
         if let storm = plan.storm {
             self.storm = Storm(scene, plan, storm, &random)
@@ -68,7 +70,7 @@ final class Simulation {
             GivenUpChecker(), ClockChecker(),
             MemoryChecker(), StandInChecker(), StampChecker(), ScanChecker(), RepairChecker(),
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
-            MoveChecker(),
+            MoveChecker(), WatermarkChecker(), RenewalChecker(),
         ]
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
@@ -86,6 +88,7 @@ final class Simulation {
             keyspaces.step()
             for index in workload.sessions.indices { step(index) }
             pipelines?.step()
+            renewals?.step()
             if plan.hasScans { scanner.step() }
             reshaping?.step()
             cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
@@ -298,7 +301,11 @@ final class Simulation {
         guard cluster.options.comparesTrees, cluster.options.purgeRestMs < Self.purgingMsMax,
             !scene.mayPrune
         else { return false }
-        var waitedMs = 0
+        // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
+        let aheadMs = cluster.members.flatMap { node in
+            (node.process?.shards ?? []).map(\.plane.healing.stampsAheadMs)
+        }
+        var waitedMs = -Int(aheadMs.max() ?? 0)
         while let left = cluster.members.first(where: \.disk.hasTombstones) {
             guard waitedMs < Self.purgingMsMax else {
                 let obstacles = cluster.members.flatMap { node in

@@ -173,6 +173,8 @@ private enum RepairText {
                 case "differs": "it was not found to hold the same since"
                 case "hints": "it keeps hints that may be older"
                 case "missing": "it does not have them yet"
+                case "unverified": "its data has not been verified against the other replicas"
+                case "clock": "its clock is off, or its timestamps are ahead, as after FLUSHALL"
                 case let name: name
                 }
             out +=

@@ -1,0 +1,148 @@
+internal import AntiEntropy
+internal import Causality
+internal import Essentials
+internal import Objects
+internal import Placement
+internal import Records
+
+/// What purge rounds must know about the writes that happen while they run.
+///
+/// A round may purge every tombstone that has not changed since it began. Tombstones carry no
+/// timestamp, and there may be any number of them, so the round remembers the opposite: a Bloom
+/// filter of the keys that have changed. A false positive only leaves a tombstone to the next
+/// round, whose filter has another salt.
+///
+/// Confined to its shard.
+struct PurgeWatch: Sendable {
+    private struct Watch: Sendable {
+        /// A power of two.
+        let wordCount: Int
+        let salt: UInt64
+        /// Whether changes of keys with a value count too.
+        let includesLive: Bool
+        /// Allocated at the first change.
+        var words: [UInt64] = []
+        /// The watermark that replicas are being compared for.
+        var comparedMs: UInt64?
+        /// Whether a write at or below that watermark has arrived since the comparison began.
+        var hasLateArrival = false
+
+        /// A key has three bits of one word.
+        func bits(of position: Position) -> (word: Int, mask: UInt64) {
+            var hash = (position.rawValue ^ salt) &* 0x9E37_79B9_7F4A_7C15
+            hash = (hash ^ hash >> 32) &* 0xD6E8_FEB8_6659_FD93
+            let mask: UInt64 = 1 << (hash >> 58) | 1 << (hash >> 52 & 63) | 1 << (hash >> 46 & 63)
+            return (Int(hash >> 16 & UInt64(wordCount - 1)), mask)
+        }
+
+        mutating func insert(_ position: Position, isTombstone: Bool) {
+            guard isTombstone || includesLive else { return }
+            if words.isEmpty { words = Array(repeating: 0, count: wordCount) }
+            let (word, mask) = bits(of: position)
+            words[word] |= mask
+        }
+    }
+
+    /// 16 bits for each key give about 1 % of false positives.
+    private static let keysPerWord = 4
+    private static let wordsMin = 16
+    /// All filters together may take an eighth of the object cache's size, or this much.
+    private static let bytesMin = 1 << 20
+
+    /// Looked up and never iterated.
+    private var watches: [PartitionID: Watch] = [:]
+    private var wordCount = 0
+    /// How many watches include live keys, and how many are being compared.
+    private var liveCount = 0
+    private(set) var comparingCount = 0
+    private var lastSalt: UInt64 = 0
+
+    /// - Parameter keys: how many are expected to change.
+    mutating func begin(_ partition: PartitionID, keys: Int, includesLive: Bool, cacheBytes: Int) {
+        end(partition)
+        let wordsLeft = max(Self.bytesMin, cacheBytes / 8) / 8 - wordCount
+        var words = Self.wordsMin
+        while words * Self.keysPerWord < keys, 4 * words <= wordsLeft { words *= 2 }
+        lastSalt &+= 0x9E37_79B9_7F4A_7C15
+        watches[partition] = Watch(wordCount: words, salt: lastSalt, includesLive: includesLive)
+        wordCount += words
+        if includesLive { liveCount += 1 }
+    }
+
+    mutating func end(_ partition: PartitionID) {
+        _ = endComparison(of: partition)
+        guard let watch = watches.removeValue(forKey: partition) else { return }
+        wordCount -= watch.wordCount
+        if watch.includesLive { liveCount -= 1 }
+    }
+
+    mutating func endAll() { self = PurgeWatch(lastSalt: lastSalt) }
+
+    private init(lastSalt: UInt64) { self.lastSalt = lastSalt }
+
+    init() {}
+
+    // MARK: Changes
+
+    @inline(__always)
+    mutating func noteChange(at position: Position, isTombstone: Bool, _ all: Partitioning) {
+        guard isTombstone ? wordCount > 0 : liveCount > 0 else { return }
+        watches[all.partition(of: position)]?.insert(position, isTombstone: isTombstone)
+    }
+
+    /// False only for a key that has not changed since its partition's watch began, or that has a
+    /// value and is not watched.
+    func mayHaveChanged(_ position: Position, in partition: PartitionID) -> Bool {
+        guard let watch = watches[partition] else { return true }
+        guard !watch.words.isEmpty else { return false }
+        let (word, mask) = watch.bits(of: position)
+        return watch.words[word] & mask == mask
+    }
+
+    // MARK: Writes that arrive during a comparison
+
+    mutating func beginComparison(of partition: PartitionID, cutMs: UInt64) {
+        _ = endComparison(of: partition)
+        guard watches[partition] != nil else { return }
+        watches[partition]?.comparedMs = cutMs
+        comparingCount += 1
+    }
+
+    /// Returns whether this replica already had every write up to the watermark when the comparison
+    /// began. Otherwise a replica that was compared early may lack one.
+    mutating func endComparison(of partition: PartitionID) -> Bool {
+        guard let watch = watches[partition], watch.comparedMs != nil else { return false }
+        watches[partition]?.comparedMs = nil
+        watches[partition]?.hasLateArrival = false
+        comparingCount -= 1
+        return !watch.hasLateArrival
+    }
+
+    mutating func noteArrival(of object: Object, at own: Object, in partition: PartitionID) {
+        guard let cutMs = watches[partition]?.comparedMs else { return }
+        let isLate = object.entries.contains {
+            $0.stamp.wallMs <= cutMs && !own.context.contains($0.dot)
+        }
+        if isLate { watches[partition]?.hasLateArrival = true }
+    }
+}
+
+extension Scope {
+    /// A key's record is replaced in this pass's batch.
+    @inline(__always)
+    mutating func noteForPurges(_ position: Position, from old: KeyMark, to new: KeyMark) {
+        guard old != new else { return }
+        purgeWatch.noteChange(at: position, isTombstone: new.isTombstone, routing.partitioning)
+        if new.isTombstone { purgeCredit.earn(nowNs: now.monotonicNs) }
+    }
+}
+
+extension ObjectStore {
+    /// A peer's object is about to be merged into the one in `slot`.
+    @inline(__always)
+    func noteForPurges(_ incoming: Object, slot: Int, _ scope: inout Scope) {
+        guard scope.purgeWatch.comparingCount > 0 else { return }
+        let partition = scope.routing.partition(of: cache[slot].key)
+        scope.purgeWatch.noteArrival(of: incoming, at: cache[slot].object, in: partition)
+    }
+}

@@ -1,0 +1,58 @@
+internal import Causality
+internal import Engine
+internal import Membership
+internal import Objects
+internal import Records
+
+/// A node that purges a tombstone has a watermark at or after the timestamp of every value that the
+/// tombstone superseded. Otherwise such a value would return from an old directory.
+final class WatermarkChecker: Checker {
+    let rule = Rule.watermarksCover
+    private(set) var cases = 0
+
+    /// The earliest timestamp that each write was stored with. Looked up and never iterated.
+    private var writes: [ObjectKey: [(dot: Dot, stamp: Timestamp)]] = [:]
+
+    func observe(_ observation: Observation, in scene: Scene) {
+        switch observation {
+        case .stored(_, let key, let object):
+            for entry in object.entries { note(entry, key) }
+        case .purged(let node, let key, let tombstone): check(node, key, tombstone, scene)
+        default: break
+        }
+    }
+
+    private func note(_ entry: Entry, _ key: ObjectKey) {
+        guard let index = writes[key]?.lastIndex(where: { $0.dot == entry.dot }) else {
+            return writes[key, default: []].append((entry.dot, entry.stamp))
+        }
+        if entry.stamp < writes[key]?[index].stamp ?? .zero {
+            writes[key]?[index].stamp = entry.stamp
+        }
+    }
+
+    private func check(_ node: Int, _ key: ObjectKey, _ tombstone: Object, _ scene: Scene) {
+        let cluster = scene.cluster
+        // A node that catches up with a purge drops values before it takes over the watermark.
+        guard !tombstone.hasValue,
+            let shard = cluster[node].process?.shards[
+                cluster.sharding(of: node).shard(of: key.position)],
+            let cutMs = shard.plane.healing.watermarkMs(at: key.position)
+        else { return }
+        cases += 1
+        // What a flush has dropped is kept away by the flush's own timestamp.
+        let late = writes[key]?.first { write in
+            write.stamp.wallMs > cutMs && write.stamp.rawValue > shard.topology.flushStamp
+                && tombstone.context.contains(write.dot)
+        }
+        guard let late else { return }
+        // Such a timestamp is replaced by an early one wherever it is met.
+        guard late.stamp <= shard.plane.healing.stampLimit else {
+            return scene.excuse(self, "stamped by a clock that was wrong")
+        }
+        scene.fail(
+            self,
+            "\(Text.show(key.bytes)): \(cluster[node].name) purges \(late.dot), which is stamped "
+                + "\(late.stamp.wallMs - cutMs) ms after its watermark")
+    }
+}

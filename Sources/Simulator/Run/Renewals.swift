@@ -1,0 +1,75 @@
+internal import Commands
+internal import Engine
+internal import Essentials
+internal import Objects
+internal import Placement
+internal import Records
+
+/// A client whose keys expire, and who creates each of them again as a counter as soon as one
+/// replica has purged it. The others may still hold the tombstone then.
+struct Renewals {
+    /// The first letter of its keys.
+    static let letter = UInt8(ascii: "x")
+    private static let keysAtOnce = 4
+    private static let lifeMsMax = 30
+
+    private let cluster: Cluster
+    private var random: SeededRandom
+    /// Keys that were set, and wait for their purge.
+    private var waiting: [(name: String, expiredNs: UInt64)] = []
+    private var keyCount = 0
+
+    /// Nil for a run whose tombstones stay until its end.
+    init?(_ cluster: Cluster, _ mistake: Mistake) {
+        guard cluster.options.comparesTrees, cluster.options.purgeRestMs < 1000,
+            mistake.allowsRenewals
+        else { return nil }
+        self.cluster = cluster
+        random = SeededRandom(seed: cluster.options.seed &* 7)
+    }
+
+    mutating func step() {
+        waiting.removeAll { [cluster] name, _ in
+            let key = ObjectKey(Array(name.utf8))
+            guard cluster.graves[key] != nil,
+                let node = cluster.replicas(of: key).first(where: {
+                    cluster.isServing($0) && cluster.held(key, by: $0) == nil
+                })
+            else { return false }
+            // A read of other replicas might bring the tombstone back first.
+            var wanted = ConsistencyOverride()
+            wanted.quorums.r = .one
+            cluster.submit("INCR \(name)", at: node, wanted)
+            return true
+        }
+        let node = Int.random(in: 1...cluster.nodes.count, using: &random)
+        guard cluster.isServing(node) else { return }
+        guard waiting.count >= Self.keysAtOnce else { return set(at: node) }
+        // As the sweeper does.
+        for (name, expiredNs) in waiting where expiredNs < cluster.timeNs {
+            let key = ObjectKey(Array(name.utf8))
+            guard cluster.held(key, by: node)?.hasValue ?? false else { continue }
+            let shard = cluster.sharding(of: node).shard(of: key.position)
+            cluster.post(.expiryFound(key), to: node, shard: shard)
+        }
+    }
+
+    private mutating func set(at node: Int) {
+        keyCount += 1
+        let name = "\(Character(UnicodeScalar(Self.letter)))\(keyCount)"
+        let ms = Int.random(in: 1...Self.lifeMsMax, using: &random)
+        cluster.submit("SET \(name) \(name) PX \(ms)", at: node)
+        waiting.append((name, cluster.timeNs + UInt64(ms) * 1_000_000))
+    }
+}
+
+extension Mistake {
+    /// Runs that look for another bug are spared this client.
+    fileprivate var allowsRenewals: Bool {
+        switch self {
+        case .none: true
+        case .ofShards(let bug), .avoided(let bug): bug == .expiresUnseenIncrements
+        case .ofLog: false
+        }
+    }
+}
