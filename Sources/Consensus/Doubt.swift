@@ -3,11 +3,12 @@ internal import Essentials
 /// What a node in doubt has found out.
 struct Doubt: Sendable {
     /// The first answer of a node. Later ones add nothing to what the old node has promised,
-    /// and a log that grows all the time would never be reached.
+    /// and a log that grows all the time would never be reached. Any answer is as valid as the
+    /// first, so one with an older log replaces it: that node may have been restored as well.
     struct Answer: Sendable {
         let node: NodeNumber
         let term: UInt64
-        let last: LogPosition
+        var last: LogPosition
         /// As of the last answer: who was named may have left since.
         var witnesses: [NodeNumber]
     }
@@ -25,12 +26,15 @@ struct Doubt: Sendable {
     var anchor: LogPosition?
 
     mutating func note(_ testimony: Testimony, term: UInt64, from node: NodeNumber) {
+        let answer = Answer(
+            node: node, term: term, last: testimony.last, witnesses: testimony.witnesses)
         if let index = answers.firstIndex(where: { $0.node == node }) {
-            answers[index].witnesses = testimony.witnesses
+            if !answer.last.isAsNew(as: answers[index].last) {
+                answers[index].last = answer.last
+            }
+            answers[index].witnesses = answer.witnesses
         } else {
-            answers.append(
-                Answer(
-                    node: node, term: term, last: testimony.last, witnesses: testimony.witnesses))
+            answers.append(answer)
         }
         if let last = testimony.anchor { anchor = last }
     }

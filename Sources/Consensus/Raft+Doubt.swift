@@ -30,6 +30,11 @@ public import Essentials
 // new. A majority that has committed the next electorate has one of them besides the old node, but
 // where there were up to two voters: there a learner that became the third may be the only one, so
 // learners are asked as well.
+//
+// A learner's log may then be the newest one, and no voter could ever match it. So a learner that is
+// being asked, and hears no leader, stands for election itself. That is safe for the same reason as
+// a leader that removes itself: only the voters' votes and confirmations count. It replicates its
+// log and steps down at its first commit.
 
 /// What a node tells another that is in doubt.
 public struct Testimony: Hashable, Sendable {
@@ -133,6 +138,30 @@ extension Raft {
 
     // MARK: The others
 
+    /// Whether a node in doubt may be waiting for a leader with this node's log.
+    func mayHoldAwaitedLog(_ nowNs: UInt64) -> Bool {
+        guard isSure, !electorate.voters.isEmpty, let inquiredNs else { return false }
+        return nowNs < inquiredNs + timing.electionNsMax
+    }
+
+    /// Whether a voter in doubt is waiting for an answer from `learner`, and `learner` has never
+    /// been a voter as far as any reachable log tells.
+    public func awaitsAnswer(of learner: NodeNumber, now: Now) -> Bool {
+        let electorates = log.electorates(from: commitIndex)
+        func isVoter(_ other: NodeNumber) -> Bool { electorates.contains { $0.isVoter(other) } }
+        guard !isVoter(learner), electorates.contains(where: \.needsLearnersAsWitnesses) else {
+            return false
+        }
+        guard let doubt else {
+            return doubtful.contains { isHeard($0, within: timing.electionNsMax, now.monotonicNs) }
+        }
+        let silent = witnesses(of: doubt).filter { witness in
+            !doubt.answers.contains { $0.node == witness }
+        }
+        return silent.contains(learner) && !silent.contains(where: isVoter)
+            && doubt.answers.allSatisfy { log.last.isAsNew(as: $0.last) }
+    }
+
     mutating func answer(inquiry: UInt64, of sender: NodeNumber) {
         var testimony = Testimony(last: log.last, witnesses: log.witnesses(from: commitIndex))
         if role == .leader, let index = followerIndex(sender),
@@ -183,12 +212,17 @@ extension Raft {
     }
 }
 
+extension Electorate {
+    /// Whether one voter and a promoted learner can commit without any other present voter.
+    fileprivate var needsLearnersAsWitnesses: Bool { voters.count <= 2 }
+}
+
 extension RaftLog {
     /// Whom a node has to ask that has forgotten something, as far as this log tells.
     func witnesses(from commitIndex: UInt64) -> [NodeNumber] {
         // An electorate is replaced only once it is committed: one of the last two is in force.
         let named = electorates(from: commitIndex).suffix(2).flatMap {
-            $0.voters.count <= 2 ? $0.nodes : $0.voters
+            $0.needsLearnersAsWitnesses ? $0.nodes : $0.voters
         }
         return Electorate(voters: named).voters
     }

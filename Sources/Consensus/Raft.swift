@@ -93,6 +93,8 @@ public struct Raft: Sendable {
     var grants: [NodeNumber] = []
     /// Voters that were in doubt when they were heard last.
     var doubtful: [NodeNumber] = []
+    /// When a node in doubt last asked where this log ends.
+    var inquiredNs: UInt64?
     /// When each node was heard last. Looked up, never iterated.
     var heardNs: [NodeNumber: UInt64] = [:]
     /// The leader's view of the other nodes, ascending.
@@ -194,7 +196,7 @@ public struct Raft: Sendable {
         }
         guard nowNs >= electionNs else { return }
         resetElection(nowNs)
-        if isEligible { campaign(.preliminary, nowNs) }
+        if isEligible || mayHoldAwaitedLog(nowNs) { campaign(.preliminary, nowNs) }
     }
 
     private mutating func receive(_ message: RaftMessage, from sender: NodeNumber, _ nowNs: UInt64)
@@ -211,6 +213,7 @@ public struct Raft: Sendable {
             // It names a term that nobody has begun.
             return takePreliminaryVote(message.term, from: sender, message.isSure, nowNs)
         case .positionRequest(let inquiry):
+            inquiredNs = nowNs
             return answer(inquiry: inquiry, of: sender)
         case .position(let testimony, let inquiry):
             return noteTestimony(

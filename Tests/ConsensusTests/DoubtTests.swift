@@ -128,6 +128,50 @@ import Testing
         #expect(cluster.checks.violations == [])
     }
 
+    @Test(arguments: [1, 2])
+    func `a learner with the newest log hands it to the voters`(voters: Int) throws {
+        var cluster = RaftCluster(voters: voters, learners: 1)
+        let restored = cluster.elect()
+        let learner = voters + 1
+        cluster.wait(2)
+        let copy = try #require(cluster.nodes[restored]?.stored)
+        if voters == 2 { cluster.cut(3 - restored) }
+        cluster.propose("only the learner keeps this", at: restored)
+        cluster.wait(0.2)
+        let newest = cluster[learner].last
+        restore(restored, to: copy, in: &cluster)
+        cluster.cuts = []
+        cluster.wait(20)
+        let leader = try #require(cluster.leader)
+        #expect(leader != learner)
+        #expect(cluster[leader].log.term(at: newest.index) == newest.term)
+        #expect(cluster.indices.allSatisfy { cluster[$0].isSure && cluster[$0].isSettled })
+        #expect(cluster.checks.violations == [])
+    }
+
+    @Test func `it does not wait for a log that has since been rolled back too`() throws {
+        var cluster = RaftCluster(voters: 3)
+        let leader = cluster.elect()
+        let restored = leader % 3 + 1
+        let behind = restored % 3 + 1
+        cluster.wait(1)
+        let copies = try [leader, restored].map { try #require(cluster.nodes[$0]?.stored) }
+        cluster.crash(behind)
+        cluster.cut(leader)
+        cluster.propose("never committed", at: leader)
+        cluster.wait(0.2)
+        cluster.crash(leader)
+        cluster.cuts = []
+        cluster.start(leader)
+        restore(restored, to: copies[1], in: &cluster)
+        cluster.wait(0.5)
+        restore(leader, to: copies[0], in: &cluster)
+        cluster.start(behind)
+        cluster.wait(0.6)
+        #expect(cluster[restored].isSure)
+        #expect(cluster.checks.violations == [])
+    }
+
     /// A leader vouches for it, whoever else is away.
     @Test(arguments: [3, 4, 5, 7]) func `a majority of the others is enough`(count: Int) throws {
         var cluster = RaftCluster(voters: count)

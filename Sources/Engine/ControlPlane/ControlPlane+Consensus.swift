@@ -299,6 +299,8 @@ extension ControlPlane {
                 proposals[index].wasPassedOn = true
                 proposals[index].sinceNs = now.monotonicNs
                 effects.append(.send(leader, .propose(proposal.id, proposal.change)))
+            } else if let topology = topologyReadmitting(proposal.change, now: now) {
+                answer(proposal.id, .accepted(proposal.id, topology), into: &effects)
             } else if proposal.target != nil {
                 proposals[index].target = nil
                 proposals[index].sinceNs = now.monotonicNs
@@ -322,6 +324,16 @@ extension ControlPlane {
             return answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
         }
         decide(.proposed(proposal.id, proposal.change), now: now, into: &effects)
+    }
+
+    /// The topology for a node that was admitted, never got the response and asks again, while no
+    /// leader can be elected without hearing from that node. A leader would send the same response.
+    private func topologyReadmitting(_ change: TopologyChange, now: Now) -> Topology? {
+        guard case .join(let joiner) = change, let topology = member.topology,
+            let admitted = topology.member(id: joiner.id), !admitted.isLost,
+            raft.awaitsAnswer(of: admitted.number, now: now)
+        else { return nil }
+        return topology
     }
 
     /// Whether somebody wants to join who has been a member.

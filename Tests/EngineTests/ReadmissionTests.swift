@@ -1,0 +1,39 @@
+import Consensus
+import Testing
+
+@testable import Engine
+@testable import Simulator
+
+/// A node that was admitted and never got the response.
+@Suite struct ReadmissionTests {
+    /// The restored voters wait for its answer, and it needs their response before it can give one.
+    @Test(arguments: [1, 2])
+    func `it is readmitted without a leader while restored voters wait for it`(voters: Int) throws {
+        var options = Cluster.Options()
+        options.nodes = voters
+        let cluster = try Cluster(options)
+        cluster.addNode()
+        let joiner = voters + 1
+        let response = Network.Way(from: 1, to: joiner)
+        cluster.network.rules[response] = .lose
+        cluster.governance.join(joiner, at: 1)
+        cluster.wait(ms: 4000)
+        try #require(cluster.governance.status(of: 1)?.learners == [cluster[joiner].number])
+        try #require(!cluster[joiner].isRunning)
+        for voter in 1...voters { cluster.stop(voter) }
+        for voter in 1...voters {
+            cluster.putBack(voter, to: cluster[voter].disk)
+            cluster.start(voter)
+        }
+        cluster.network.rules[response] = nil
+        cluster.wait(ms: 3000)
+        try #require(cluster.governance.status(of: 1)?.leader == nil)
+        cluster.governance.join(joiner, at: 1)
+        cluster.wait(ms: 8000)
+        for node in 1...joiner {
+            let status = try #require(cluster.governance.status(of: node))
+            #expect(status.isSure && status.leader != nil)
+        }
+        #expect(!cluster.isBroken)
+    }
+}
