@@ -31,6 +31,9 @@ struct Recount: Sendable {
     /// Marks of what was stored since the question, by the records' names.
     private var stored: [[UInt8]: KeyMark] = [:]
     private(set) var token: UInt64?
+    /// Whether a store has subtracted a mark from what was counted so far. That is wrong if the
+    /// store replaced a record that the disk had lost.
+    private(set) var hasSubtracted = false
     private(set) var restUntilNs: UInt64 = 0
 
     init(_ partition: PartitionID, from: [UInt8], scale: Int, isFiner: Bool) {
@@ -45,6 +48,7 @@ struct Recount: Sendable {
         to new: KeyMark, _ bug: DeliberateBug
     ) {
         let segment = Segments.index(of: position, partitioning, scale: scale)
+        if old != .none, name.lexicographicallyPrecedes(from) { hasSubtracted = true }
         guard segment >= self.segment else {
             // Counted before: the tree that there is has it.
             guard bug != .finerTreesMissStores else { return }

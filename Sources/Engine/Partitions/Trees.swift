@@ -429,7 +429,12 @@ struct Trees: Sendable {
         var hasLost = !isEmpty && count(records, next, of: partition, &scope)
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
-        if hasLost, share == nil { scope.errands.append(.healing(.readAnew(partition))) }
+        if hasLost {
+            scope.errands.append(.healing(.readAnew(partition)))
+            if recount?.hasSubtracted == true {
+                doubt(partitioning.positions(of: partition).lowerBound)
+            }
+        }
         guard isOver else { return true }
         recount = nil
         if let sinceNs = lookingSinceNs {

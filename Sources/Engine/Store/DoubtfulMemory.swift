@@ -1,4 +1,6 @@
+internal import AntiEntropy
 internal import Placement
+internal import Records
 
 /// Partitions of which the disk has lost records. What memory has of them would hide that from all
 /// who compare, so it goes, little by little, but for what was stored since.
@@ -31,17 +33,43 @@ struct DoubtfulMemory {
         }
     }
 
-    /// Looks at so many slots.
+    /// Whether an object that was cached as of `batch` may be missing on the disk.
+    func contains(_ partition: PartitionID, batch: UInt64) -> Bool {
+        doubts.contains { $0.partition == partition && batch <= $0.batch }
+    }
+
+    /// Looks at so many slots. A pinned slot cannot be evicted, so its doubt lasts another round.
     mutating func sweep(_ steps: Int, _ partitioning: Partitioning, _ cache: inout ObjectCache) {
         guard cache.slotCount > 0 else { return doubts = [] }
         if next >= cache.slotCount { next = 0 }
         let end = min(next + steps, cache.slotCount)
-        cache.removeWritten(in: next..<end) { position, batch in
-            let partition = partitioning.partition(of: position)
-            return doubts.contains { $0.partition == partition && batch <= $0.batch }
+        let pinned = cache.removeWritten(in: next..<end) { position, batch in
+            contains(partitioning.partition(of: position), batch: batch)
+        }.map(partitioning.partition(of:))
+        for place in doubts.indices {
+            let isPinned = pinned.contains(doubts[place].partition)
+            doubts[place].left = isPinned ? cache.slotCount : doubts[place].left - (end - next)
         }
-        for place in doubts.indices { doubts[place].left -= end - next }
         doubts.removeAll { $0.left <= 0 }
         next = end
+    }
+}
+
+extension ObjectStore {
+    /// The disk has lost some of the partition's records: what memory has of them would hide that.
+    mutating func readAnew(_ partition: PartitionID, _ scope: Scope) {
+        doubtful.add(partition, upTo: scope.batches.written, cache)
+    }
+
+    /// The object in `slot` is about to be replaced, which subtracts its mark from the trees. If its
+    /// record may be one of those that were lost, the trees no longer contain that mark, and the
+    /// partition has to be counted again.
+    @inline(never)
+    mutating func distrustMark(slot: Int, _ scope: Scope) {
+        let key = cache[slot].key
+        guard cache[slot].mark != .none, !cache[slot].isStandIn,
+            doubtful.contains(scope.routing.partition(of: key), batch: cache[slot].batch)
+        else { return }
+        trees.each { $0.doubt(key.position) }
     }
 }

@@ -189,16 +189,25 @@ struct ObjectCache {
     }
 
     /// Removes what is used by nobody, and for whose position and last batch `isConcerned` holds.
+    ///
+    /// - Returns: the positions of concerned objects that stay because they are pinned.
+    @discardableResult
     mutating func removeWritten(
         in slots: Range<Int>, where isConcerned: (Position, UInt64) -> Bool
-    ) {
+    ) -> [Position] {
+        var pinned: [Position] = []
         for index in slots {
             let isDue = look(index) { slot in
-                slot.isOccupied && slot.pins == 0 && !slot.isStandIn
-                    && isConcerned(slot.key.position, slot.batch)
+                slot.isOccupied && !slot.isStandIn && isConcerned(slot.key.position, slot.batch)
             }
-            if isDue { remove(index) }
+            guard isDue else { continue }
+            if self[index].pins == 0 {
+                remove(index)
+            } else {
+                pinned.append(self[index].key.position)
+            }
         }
+        return pinned
     }
 
     var isSweeping: Bool { sweepNext != nil }

@@ -15,7 +15,7 @@ internal import Records
 /// Confined to its shard.
 struct ObjectStore: Sendable {
     private(set) var cache: ObjectCache
-    private var doubtful = DoubtfulMemory()
+    var doubtful = DoubtfulMemory()
     private(set) var vnodes = Vnodes()
     /// An owner of its own: what is stored changes it.
     var trees: Forest
@@ -209,6 +209,7 @@ struct ObjectStore: Sendable {
         slot: Int, given: [UInt8]? = nil, _ scope: inout Scope
     ) -> [UInt8] {
         let record = given ?? cache.look(slot) { $0.object.encoded() }
+        if !doubtful.isEmpty { distrustMark(slot: slot, scope) }
         let batch = scope.batches.open
         cache.look(slot) { ($0.writer, $0.batch) = (0, batch) }
         scope.batches.noteStore()
@@ -385,6 +386,7 @@ struct ObjectStore: Sendable {
 
     /// Deletes the record in `slot`, and returns the latest epoch of this node that it had.
     mutating func remove(slot: Int, _ scope: inout Scope) -> UInt64 {
+        if !doubtful.isEmpty { distrustMark(slot: slot, scope) }
         let batch = scope.batches.open
         let (key, mark, actor) = cache.look(slot) { $0.purge(in: batch, by: scope.settings.node) }
         let name = RecordKey.head(of: key)
@@ -578,11 +580,6 @@ struct ObjectStore: Sendable {
     /// The same of those that may hide what the disk has lost.
     mutating func sweepDoubtful(_ steps: Int, _ partitioning: Partitioning) {
         if !doubtful.isEmpty { doubtful.sweep(steps, partitioning, &cache) }
-    }
-
-    /// The disk has lost some of the partition's records: what memory has of them would hide that.
-    mutating func readAnew(_ partition: PartitionID, _ scope: Scope) {
-        doubtful.add(partition, upTo: scope.batches.written, cache)
     }
 
     mutating func noteWritten(_ batch: UInt64) {
