@@ -9,9 +9,12 @@ internal import Records
 final class Reshaping {
     /// Whoever has heard no answer asks again after so long, in ms.
     private static let askAgainMs: UInt64 = 1500
-    /// How long the healed cluster may take to bring everything where it is to be, in ms: less than
-    /// hints are kept, so that none is in the way only until it is given up.
-    private static let movesMsMax = 45_000
+    /// How long the healed cluster may take for one step of a move, in ms, and how long a hint may
+    /// hold moves up. Less than hints are kept, so that a stuck hint is found before it expires.
+    private static let stepMsMax = 45_000
+    /// How long all steps together may take, in ms. Each queued change adds steps, and a step may
+    /// need several anti-entropy exchanges with each replica.
+    private static let movesMsMax = 180_000
     /// One step in so many wants something new.
     private static let wishOneIn = 12
     /// Runs take longer with each doubling, and the third shows nothing new.
@@ -203,10 +206,15 @@ final class Reshaping {
     /// Everything that was asked for comes about.
     func finish() {
         var waitedMs = 0
+        var lastStep = (epoch: newest?.epoch, atMs: 0)
         while newcomer != nil || leavers.contains(where: { !cluster[$0].isRetired })
             || isKnown(lost) || newest?.isMoving ?? true || cluster.mayChange
         {
-            guard waitedMs < Self.movesMsMax else {
+            if newest?.epoch != lastStep.epoch { lastStep = (newest?.epoch, waitedMs) }
+            let isHintStuck =
+                waitedMs == Self.stepMsMax && cluster.members.contains(where: \.disk.hasHints)
+            guard waitedMs < min(lastStep.atMs + Self.stepMsMax, Self.movesMsMax), !isHintStuck
+            else {
                 let left = newest.map { topology in
                     topology.transfers.prefix(4).map { "\($0)" }.joined(separator: "; ")
                 }
