@@ -21,6 +21,8 @@ struct Reigns {
             Reign(topology: topology, sinceNs: timeNs), at: place.map { $0 + 1 } ?? 0)
     }
 
+    var newestEpoch: UInt64 { reigns.last?.topology.epoch ?? 0 }
+
     /// Those from an epoch on, ascending.
     func topologies(fromEpoch epoch: UInt64) -> [Topology] {
         reigns.map(\.topology).filter { $0.epoch >= epoch }

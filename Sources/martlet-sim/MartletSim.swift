@@ -89,7 +89,8 @@ internal import Simulator
             Output.write(Report.text(of: totals, seconds: seconds))
             try show(totals.failed, options)
         }
-        return totals.failed.isEmpty ? .done : .failed
+        let lacksPairs = options.wantsAllPairs && !totals.exercise.pairs.neverExercised.isEmpty
+        return totals.failed.isEmpty && !lacksPairs ? .done : .failed
     }
 
     /// Shows the first failing seed with its events, and names the others.

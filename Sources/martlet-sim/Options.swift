@@ -21,6 +21,8 @@ struct Options: Sendable, Equatable {
     var wantsTrace = false
     var wantsJSON = false
     var wantsBugs = false
+    /// Whether a pair of faults and actions that no run exercised is a failure.
+    var wantsAllPairs = false
     /// The one deliberate bug to hunt for.
     var bug: String?
     var wantsHelp = false
@@ -34,16 +36,19 @@ struct Options: Sendable, Equatable {
 
         Runs whole clusters of Martlet's engine in one process, in virtual time, and lets
         everything go wrong: networks, disks, clocks, processes. Each run is drawn from one seed,
-        and the same seed always gives the same run. At the end it says what was put to the test.
+        with a random subset of all faults and operator actions, and the same seed always gives the
+        same run. At the end it says what was put to the test, and which pairs never met.
 
           --seeds N         run N seeds (default \(seedsDefault))
           --seconds S       run seeds for S seconds instead
           --first-seed S    begin with seed S (default: drawn by chance, and printed)
-          --kind KIND       only seeds of one kind: data, agreement (who leads and votes, while
-                            members come and go), moves (members join, leave and are lost),
-                            and, left out without --kind: pipelines (clients that send hundreds
-                            of commands at once), flushes (beside scans), restores (agreement,
-                            with disks put back or copied); with --bug: look for it in these
+          --kind KIND       only seeds of one kind, by what they are sure to have: data, moves
+                            (members join, leave and are lost), pipelines (clients that send
+                            hundreds of commands at once), flushes (and scans), agreement (who
+                            leads and votes, without data), restores (agreement, with disks
+                            restored or copied); with --bug: look for it in these
+          --all-pairs       fail if two kinds of faults or actions never met in a run (takes
+                            thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
           --trace           with --seed: print the last events in any case
           --events N        how many events to print (default 60)
@@ -102,6 +107,7 @@ struct Options: Sendable, Equatable {
         case "--trace": wantsTrace = true
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
+        case "--all-pairs": wantsAllPairs = true
         case "--help", "-h": wantsHelp = true
         case "--version": wantsVersion = true
         default: return false
@@ -137,6 +143,7 @@ struct Options: Sendable, Equatable {
             ("--seed", "--first-seed"), ("--seed", "--bugs"), ("--bugs", "--seeds"),
             ("--bugs", "--seconds"), ("--bug", "--bugs"),
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
+            ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
         ] where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }

@@ -40,11 +40,28 @@ enum Report {
         for row in totals.exercise.agreement.rows where row.count == 0 {
             text += "\nWARNING: no run saw '\(row.name)'\n"
         }
-        text += judged(totals.exercise)
+        text += judged(totals.exercise) + self.text(of: totals.exercise.pairs)
         let hours = Double(totals.virtualMs) / 3_600_000
         text += "\n\(Figures.grouped(totals.seeds)) seeds, "
         text += "\(Figures.decimal(hours, digits: 1)) virtual hours in "
         text += "\(Figures.decimal(seconds, digits: 1)) s, \(totals.failed.count) broken\n"
+        return text
+    }
+
+    /// A short soak leaves hundreds of pairs out; the JSON summary names all.
+    private static let pairsNamedMax = 40
+
+    private static func text(of pairs: Pairs) -> String {
+        let (all, never) = (pairs.all, pairs.neverExercised)
+        var text = "\n\(Figures.grouped(never.count)) of \(Figures.grouped(all.count)) pairs of "
+        text += "faults and actions were never exercised\n"
+        for pair in never.prefix(pairsNamedMax) { text += "  \(pair.first) + \(pair.second)\n" }
+        if never.count > pairsNamedMax {
+            text += "  and \(Figures.grouped(never.count - pairsNamedMax)) more (see --json)\n"
+        }
+        if never.isEmpty, let rarest = all.min(by: { $0.runs < $1.runs }) {
+            text += "the rarest, in \(rarest.runs) runs: \(rarest.first) + \(rarest.second)\n"
+        }
         return text
     }
 
@@ -80,6 +97,11 @@ enum Report {
         members.append(
             JSON.Member(
                 "acknowledgedAndJudged", .integer(totals.exercise.acknowledgedAndJudged)))
+        let never = totals.exercise.pairs.neverExercised.map {
+            JSON.array([.string($0.first), .string($0.second)])
+        }
+        members.append(JSON.Member("pairs", .integer(totals.exercise.pairs.all.count)))
+        members.append(JSON.Member("pairsNeverExercised", .array(never)))
         let failed = totals.failed.map { result in
             JSON.object([
                 JSON.Member("seed", .exact(result.seed)),
@@ -105,6 +127,7 @@ enum Report {
             ("engine", totals.exercise.engine), ("checks", totals.exercise.checks),
             ("judged", totals.exercise.judged), ("excuses", totals.exercise.excuses),
             ("agreement", totals.exercise.agreement),
+            ("runs with", totals.exercise.pairs.happened),
         ]
     }
 

@@ -62,7 +62,7 @@ final class Soak: Sendable {
         state.withLock { $0.running -= 1 }
     }
 
-    private func isWanted(_ kind: RunKind) -> Bool { self.kind.map { $0 == kind } ?? kind.isUsual }
+    private func isWanted(_ kind: RunKind) -> Bool { self.kind == nil || self.kind == kind }
 
     private func take() -> UInt64? {
         state.withLock { state in

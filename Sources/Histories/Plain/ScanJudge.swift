@@ -53,6 +53,7 @@ public struct ScanJudge {
         var acts: [Act] = []
         for record in records where record.calledNs <= scan.answeredNs {
             guard let command = PlainCommand(record.words) else {
+                if record.words.first.map(PlainCommand.name) == "DEXPORT" { continue }
                 // With contexts it may do either.
                 return .unknown
             }

@@ -32,6 +32,7 @@ final class Scene {
     let cluster: Cluster
     var history = History()
     var damage = Damage()
+    var losses: LossGuard
     var fallbacks = FallbackUses()
     /// Those that have coordinated.
     var standIns = FallbackUses()
@@ -52,7 +53,10 @@ final class Scene {
     /// More say nothing new.
     private static let findingsMax = 20
 
-    init(_ cluster: Cluster) { self.cluster = cluster }
+    init(_ cluster: Cluster) {
+        self.cluster = cluster
+        losses = LossGuard(cluster)
+    }
 
     func fail(_ checker: any Checker, _ text: @autoclosure () -> String) {
         fail(checker.rule, text())

@@ -1,4 +1,6 @@
+internal import Causality
 internal import Engine
+internal import Objects
 internal import Records
 
 /// What disks have lost for good: the only excuse for a lost write.
@@ -27,6 +29,11 @@ struct Damage {
     private var events: [ObjectKey: [Event]] = [:]
     /// By node: keys whose records were changed behind its back. Never iterated.
     private var corrupted: [Int: Set<ObjectKey>] = [:]
+    /// A member that was lost for good, and the keys that it shared with others. Never iterated.
+    private var lostMember: (node: Int, keys: Set<ObjectKey>, timeNs: UInt64)?
+    /// When a write of each key was first gone from every disk, after two disks had failed. Never
+    /// iterated.
+    private var erasedNs: [ObjectKey: UInt64] = [:]
     /// Nodes that have lost anything.
     private(set) var nodes: Set<Int> = []
 
@@ -34,6 +41,15 @@ struct Damage {
         nodes.insert(node)
         if cause == .corruption { corrupted[node, default: []].insert(key) }
         events[key, default: []].append(Event(node: node, cause: cause, timeNs: timeNs))
+    }
+
+    /// Its copy of such a key counts as lost only once another disk loses that key, too.
+    mutating func noteLostMember(_ node: Int, keys: [ObjectKey], atNs timeNs: UInt64) {
+        lostMember = (node, Set(keys), timeNs)
+    }
+
+    mutating func noteErased(_ key: ObjectKey, atNs timeNs: UInt64) {
+        if erasedNs[key] == nil { erasedNs[key] = timeNs }
     }
 
     func hasCorruption(on node: Int) -> Bool { corrupted[node] != nil }
@@ -49,14 +65,15 @@ struct Damage {
     ///   - durableOnly: whether nothing is acknowledged before it is synced.
     ///   - outlivesDisk: whether each write was acknowledged by two at least.
     func firstNs(_ key: ObjectKey, durableOnly: Bool, outlivesDisk: Bool) -> UInt64? {
-        events[key]?.first { event in
+        let first = events[key]?.first { event in
             switch event.cause {
             case .powerLoss: !durableOnly
             case .hintPutBack: true
             case .putBack: !outlivesDisk
             case .corruption, .eviction: false
             }
-        }?.timeNs
+        }
+        return [first?.timeNs, erasedNs[key]].compactMap(\.self).min()
     }
 
     /// How many nodes have lost a state of the key since then.
@@ -68,6 +85,35 @@ struct Damage {
             if durableOnly, event.cause == .powerLoss { continue }
             if !nodes.contains(event.node) { nodes.append(event.node) }
         }
-        return nodes.count
+        guard !nodes.isEmpty, let lostMember, lostMember.timeNs >= sinceNs,
+            lostMember.keys.contains(key), !nodes.contains(lostMember.node)
+        else { return nodes.count }
+        return nodes.count + 1
+    }
+}
+
+extension Scene {
+    /// A disk has just lost a state of the key.
+    func noteDamage(of key: ObjectKey, on node: Int, _ cause: Damage.Cause) {
+        damage.note(key, node: node, cause, atNs: cluster.timeNs)
+        noteErasure(of: key)
+    }
+
+    /// Notes it if several disks together have taken the last copy of an acknowledged write.
+    func noteErasure(of key: ObjectKey) {
+        guard damage.nodeCount(key, durableOnly: true) > 1 else { return }
+        let contexts = cluster.members.compactMap { cluster.known(key, by: $0.index)?.context }
+        let isErased = history.operations(on: key).contains { write in
+            guard write.isAcknowledged, flushes.fate(of: write) != .flushed else { return false }
+            // A write without a value of its own is known only by when it was made.
+            let dots =
+                write.value.map { cluster.ledger.dots(of: $0, key) }
+                ?? madeSinceFlush(of: key).filter { dot in
+                    let madeNs = cluster.ledger.fact(key, dot)?.origin.timeNs ?? 0
+                    return write.startedNs <= madeNs && madeNs <= write.endedNs ?? 0
+                }
+            return dots.contains { dot in !contexts.contains { $0.contains(dot) } }
+        }
+        if isErased { damage.noteErased(key, atNs: cluster.timeNs) }
     }
 }

@@ -27,7 +27,7 @@ final class OrderChecker: Checker {
         switch observation {
         case .submitted(let number):
             guard let operation = scene.history.operation(number), isJudged(operation, scene),
-                !scene.isSettled
+                !scene.isSettled, !Self.isOfScan(number, scene)
             else { return }
             states[operation.key, default: State()].open.append(number)
         case .answered(let number, let reply):
@@ -39,12 +39,19 @@ final class OrderChecker: Checker {
                 checkRead(operation, reply, scene)
             }
         case .lost(let number):
-            if let operation = scene.history.operation(number), isJudged(operation, scene) {
+            if let operation = scene.history.operation(number), isJudged(operation, scene),
+                !Self.isOfScan(number, scene)
+            {
                 spoil(operation.key, scene)
             }
         case .damaged(_, let key, _): spoil(key, scene)
         default: break
         }
+    }
+
+    /// Scans and exports read every key, beside its one client.
+    private static func isOfScan(_ number: UInt64, _ scene: Scene) -> Bool {
+        scene.cluster.clients[number].connection == nil
     }
 
     private func isJudged(_ operation: History.Operation, _ scene: Scene) -> Bool {

@@ -23,6 +23,14 @@ final class ReadChecker: Checker {
             cases += 1
             scene.shares.noteJudged(number, by: name)
             checkWritten(value, operation, scene)
+        case ("DEXPORT", .bulk(let record))
+        where Workload.Kind(of: operation.key)?.holdsWrittenValues ?? false:
+            guard let object = try? Object(decoding: record) else {
+                return scene.fail(self, "\(operation.text) exported a record that cannot be read")
+            }
+            cases += 1
+            scene.shares.noteJudged(number, by: name)
+            for value in object.siblings(nowMs: 0) { checkWritten(value, operation, scene) }
         case ("DGET", .array(let parts)) where Workload.Kind(of: operation.key) == .siblings:
             cases += 1
             scene.shares.noteJudged(number, by: name)

@@ -36,7 +36,7 @@ final class StandInChecker: Checker {
         if !scene.flushes.isEmpty { return true }
         return scene.history.operations(on: read.key).contains { operation in
             switch operation.name {
-            case "GET", "DGET", "INCRBY": false
+            case "GET", "DGET", "DEXPORT", "EXISTS", "INCRBY": false
             case "SET": operation.words.count > 3
             default: true
             }

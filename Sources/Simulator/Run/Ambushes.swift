@@ -42,7 +42,7 @@ struct Ambushes {
     /// Flips a bit of a record, or makes a block unreadable, once some replica has less than what
     /// is in it, or time is over; returns whose.
     mutating func damageRecord() -> Int? {
-        guard let damageNs else { return nil }
+        guard let damageNs, !scene.losses.mayHaveSingleCopies else { return nil }
         var (best, found): (Int, [(node: Int, key: ObjectKey)]) = (0, [])
         for node in cluster.nodes where node.isRunning {
             for key in node.disk.durableKeys where !damaged.contains(key) {
@@ -68,7 +68,7 @@ struct Ambushes {
 
     /// How much it would matter that this record is lost: 0 where nothing could bring it back.
     private func worth(of key: ObjectKey, _ node: Machine) -> Int {
-        let replicas = cluster.replicas(of: key)
+        let replicas = cluster.replicas(of: key).filter { !cluster[$0].isRetired }
         guard replicas.count > 1, replicas.contains(node.index) else { return 0 }
         let record = node.disk.records[key]
         let isAhead = replicas.contains { other in
@@ -108,6 +108,7 @@ struct Ambushes {
 
     private mutating func noteDamage(of key: ObjectKey, _ node: Int) {
         damaged.append(key)
+        scene.losses.hasCorruption = true
         cluster.observer?(.damaged(node: node, key, .corruption))
     }
 

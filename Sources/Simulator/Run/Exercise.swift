@@ -46,6 +46,8 @@ public struct Exercise: Sendable, Equatable {
     public var excuses = Tally()
     /// How often it came to where implementations of Raft have gone wrong.
     public var agreement = Tally()
+    /// Which faults and actions happened in the same run, before its faults were ended.
+    public var pairs = Pairs()
 
     /// All that can go wrong, or be wanted, as `faults` names it.
     public static let faultKinds =
@@ -64,5 +66,6 @@ public struct Exercise: Sendable, Equatable {
         judged.add(other.judged)
         excuses.add(other.excuses)
         agreement.add(other.agreement)
+        pairs.add(other.pairs)
     }
 }

@@ -188,6 +188,10 @@ final class FaultMaker {
     private func end(_ fault: Fault, _ node: Int) -> Bool {
         guard cluster[node].isRunning, !cluster[node].isPaused else { return false }
         switch fault {
+        // A restored voter waits for the answers of all others.
+        case .diskPutBack where scene.losses.isMemberLost,
+            .copiedDisks where scene.losses.isMemberLost:
+            return false
         case .pause, .longPause:
             cluster.pause(node)
             plan(.resume(node), upToMs: fault == .pause ? 800 : Self.stallMsMax)

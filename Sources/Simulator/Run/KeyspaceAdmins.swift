@@ -50,6 +50,9 @@ final class KeyspaceAdmins {
     }
 
     private func propose(_ change: TopologyChange, at admin: Int) {
+        if case .setKeyspace(_, _, .number(1)) = change, !scene.losses.allowSingleCopies() {
+            return
+        }
         changes += 1
         cluster.governance.propose(change, at: admin)
     }

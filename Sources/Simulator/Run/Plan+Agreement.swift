@@ -3,13 +3,14 @@ internal import Engine
 internal import Essentials
 internal import Membership
 
-/// What a seed draws besides for a run about agreement.
+/// What a seed draws besides for a run with faults that are aimed at the log.
 struct StormPlan {
     var faults: [StormFault]
     /// One step in so many brings one of those.
     var faultOneIn: Int
-    /// A process that has ended is started in one step of so many.
-    var startOneIn: Int
+    /// A process that has ended is started in one step of so many; nil where each fault plans
+    /// its own restart.
+    var startOneIn: Int?
     var joins: Int
     /// Members that may be removed.
     var leavers: [Int]

@@ -28,10 +28,14 @@ struct Plan {
     var pipelines: PipelinePlan?
     /// Whether members come and go meanwhile.
     var movesPartitions = false
-    /// Whether a client scans.
+    /// What admins may want then; nil for the usual.
+    var wishes: [Reshaping.Wish]?
+    /// Whether a client scans and exports.
     var hasScans = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
+    /// Faults of a run about data that are aimed at the log; nil for none.
+    var aimedFaults: StormPlan?
 
     init(seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
         if RunKind(of: seed).isAboutLog {
@@ -106,15 +110,10 @@ struct Plan {
         drawBounds(&random)
         drawApart(seed)
         suit(RunKind(of: seed), &random)
-        // Mistakes that have nothing to do with moves show sooner where the members stay.
-        if case .none = mistake, RunKind(of: seed) == .data { movesPartitions = true }
+        // An injected bug shows sooner in a run that has only what its kind and its needs ask for.
+        if case .none = mistake { drawMix(seed) }
         if mistake.needs.contains(.contests) { keepToContests() }
         if movesPartitions { drawMoves(seed, mistake.needs) }
-    }
-
-    /// Whether disks lose records, or votes.
-    var losesDisks: Bool {
-        faults.contains { [.corruption, .diskPutBack, .wipedNode].contains($0) }
     }
 
     /// How partitions are copied, and whether keyspaces have an n of their own. Drawn apart.
@@ -123,8 +122,7 @@ struct Plan {
         let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
         options.bounds.seedBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
         guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
-        // Not down to one where the only copy may be one that a disk has damaged.
-        let least = losesDisks || apart.oneIn(2) ? 2 : 1
+        let least = apart.oneIn(2) ? 2 : 1
         keyspaces.allowReplicas(
             least...max(least, min(options.nodes, options.n + 2)),
             isTight: needs.contains(.tightQuorums) || needs.isEmpty && seed % 3 == 0)
@@ -173,16 +171,21 @@ struct Plan {
         if apart.oneIn(6) { options.bounds.endings = [1, 3].randomElement(using: &apart) }
         if apart.oneIn(5) { faults.append(.isolationAfterRead) }
         if RunKind(of: seed) == .flushes, apart.oneIn(2) { faults.append(.flushAtReturn) }
-        if apart.oneIn(2) {
-            // Longer than any message is on its way.
-            let isSlow = faults.contains(.stragglers)
-            options.purgeRestMs = isSlow ? 4000 : [600, 1500].randomElement(using: &apart) ?? 600
-        }
+        drawPurgeRest(&apart)
         // Who knows more of a key cannot be told, as after many writes.
         if apart.oneIn(2) { options.bounds.guessesWildly = true }
         if apart.oneIn(3) { options.bounds.refinesTrees = true }
     }
 
+    mutating func drawPurgeRest(_ random: inout SeededRandom) {
+        if random.oneIn(2) {
+            options.purgeRestMs = [600, 1500].randomElement(using: &random) ?? 600
+        }
+        // Longer than any message is on its way.
+        if faults.contains(.stragglers) { options.purgeRestMs = max(options.purgeRestMs, 4000) }
+    }
+
+    /// The faults of a hunt for an injected bug; `drawMix` replaces them in other runs.
     private static func drawFaults(_ kind: RunKind, _ random: inout SeededRandom) -> [Fault] {
         let often = Int.random(in: 2...6, using: &random)
         let drawnApart = [Fault.isolationAfterRead, .flushAtReturn]
@@ -213,7 +216,7 @@ struct Plan {
     /// For people, in the order in which it matters.
     var text: String {
         let wal = options.acknowledgesDurable ? "always" : "relaxed"
-        let names = (faults.map(\.name) + (storm?.faults.map(\.name) ?? []))
+        let names = (faults.map(\.name) + ((storm ?? aimedFaults)?.faults.map(\.name) ?? []))
             .joined(separator: ", ")
         if storm != nil {
             return "agreement: nodes \(options.nodes), zones \(options.zones), "

@@ -38,14 +38,10 @@ final class Reshaping {
     private var random: SeededRandom
     private var joinsLeft: Int
     private var leavesLeft: Int
-    /// Whether admins set other n in this run. Nobody is lost for good then: it might be the only
-    /// replica.
-    private let changesN: Bool
-    /// The same where a keyspace may have one replica.
-    private let hasSingleCopies: Bool
-    /// Whether disks lose records, or votes, in this run. Nobody is lost for good then either: two
-    /// copies of a write would be gone, or half of the voters.
-    private let losesDisks: Bool
+    /// What admins may want in this run.
+    private let wishes: [Wish]
+    /// Whether they may lower n to one.
+    private let lowersToOne: Bool
     /// The node that has asked to be let in.
     private var newcomer: Int?
     /// Members that are to go.
@@ -61,9 +57,10 @@ final class Reshaping {
         self.random = SeededRandom(seed: random.next())
         joinsLeft = Int.random(in: 1...3, using: &self.random)
         leavesLeft = min(cluster.options.nodes - 1, Int.random(in: 0...2, using: &self.random))
-        changesN = self.random.oneIn(3)
-        hasSingleCopies = plan.keyspaces.replicaRange?.contains(1) ?? false
-        losesDisks = plan.losesDisks
+        lowersToOne = self.random.oneIn(3)
+        // Without a list of its own a run has all wishes, but other values of n only now and then.
+        wishes =
+            plan.wishes ?? Wish.allCases.filter { [lowersToOne] in $0 != .replicate || lowersToOne }
     }
 
     func step() {
@@ -71,7 +68,7 @@ final class Reshaping {
         if cluster.timeNs >= askAgainNs { askAgain() }
         if random.oneIn(Self.wishOneIn) { letPlanRun() }
         guard random.oneIn(Self.wishOneIn) else { return }
-        switch Wish.allCases.randomElement(using: &random) {
+        switch wishes.randomElement(using: &random) {
         case .join where joinsLeft > 0 && newcomer == nil:
             joinsLeft -= 1
             cluster.addNode()
@@ -84,8 +81,7 @@ final class Reshaping {
             let staying = cluster.members.map(\.index).filter {
                 !leavers.contains($0) && $0 <= cluster.options.nodes
             }
-            // Not down to one where the only copy may be one that a disk has damaged.
-            guard staying.count > (losesDisks ? 2 : 1),
+            guard staying.count > 2 || staying.count == 2 && scene.losses.allowSingleCopies(),
                 let leaver = staying.randomElement(using: &random)
             else { return }
             leavers.append(leaver)
@@ -105,13 +101,17 @@ final class Reshaping {
             propose(.rezone(cluster[member].description.id, zone: "other"), for: .rezone)
         case .split where cluster.partitioning.count < Self.partitionsMax:
             propose(.split(partitions: 2 * cluster.partitioning.count), for: .split)
-        case .replicate where changesN:
-            let n = cluster.options.n + Int.random(in: -1...1, using: &random)
-            // Not down to one: the only copy may be one that a disk has damaged.
-            propose(.replicate(n: max(n, min(2, cluster.options.n))), for: .replicate)
+        case .replicate:
+            let least = lowersToOne ? 1 : min(2, cluster.options.n)
+            let n = max(least, (newest?.n ?? 1) + (random.oneIn(2) ? 1 : -1))
+            guard n <= cluster.options.n + 2, n > 1 || scene.losses.allowSingleCopies() else {
+                return
+            }
+            propose(.replicate(n: n), for: .replicate)
         case .pause: if steer(.pause) { made.add(Wish.pause.rawValue) }
         // Not with nodes that join: what they have asked twice might let them in again.
         case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
+            guard newest?.plan?.formerN != 1 || scene.losses.allowSingleCopies() else { return }
             if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
         }
@@ -122,12 +122,15 @@ final class Reshaping {
         cluster.crash(member, losesPower: false)
         cluster[member].isRetired = true
         let disk = cluster[member].disk
+        scene.losses.isMemberLost = true
+        scene.damage.noteLostMember(member, keys: disk.keys, atNs: cluster.timeNs)
         let alone = disk.keys.filter { key in
             !cluster.members.contains { $0.disk.records[key] == disk.records[key] }
         }
         for key in alone + disk.hintsThatDiffer(from: Disk()) {
             cluster.observer?(.damaged(node: member, key, .putBack))
         }
+        for key in disk.keys { scene.noteErasure(of: key) }
     }
 
     private func propose(_ change: TopologyChange, for wish: Wish) {
@@ -152,10 +155,8 @@ final class Reshaping {
     /// Whether no write is acknowledged that only one member has.
     private var mayLose: Bool {
         let options = cluster.options
-        return options.acknowledgesDurable && options.consistency.w > 1 && !changesN
-            && !hasSingleCopies
-            && !losesDisks && newcomer == nil && leavers.allSatisfy { cluster[$0].isRetired }
-            && cluster.members.count > 3
+        return options.acknowledgesDurable && options.consistency.w > 1 && newcomer == nil
+            && leavers.allSatisfy { cluster[$0].isRetired } && scene.losses.mayLoseMember
     }
 
     private func askAgain() {
@@ -182,6 +183,7 @@ final class Reshaping {
         if let newcomer, cluster[newcomer].disk.facts.topology != nil { self.newcomer = nil }
         guard let topology = newest else { return }
         cluster.follow(topology)
+        scene.losses.isMemberLost = isKnown(lost)
         for leaver in leavers
         where !cluster[leaver].isRetired
             && topology.member(id: cluster[leaver].description.id) == nil

@@ -1,8 +1,8 @@
 internal import Essentials
 
-/// What a run is about.
+/// What a run is sure to have. Runs about data draw a random subset of everything else besides.
 public enum RunKind: String, CaseIterable, Sendable {
-    /// Clients' data, while everything goes wrong, and members change now and then.
+    /// Clients' data, while everything goes wrong.
     case data
     /// Who leads and who votes, while members come and go and those who decide are aimed at.
     case agreement
@@ -22,10 +22,6 @@ public enum RunKind: String, CaseIterable, Sendable {
     /// Of the others one in so many has pipelines, and one in so many of the rest has flushes.
     private static let pipelinesOneIn = 3
     private static let flushesOneIn = 4
-
-    /// Whether runs of this kind are part of the mix. The others are to keep every rule 3,000
-    /// times first: they run where they are asked for.
-    public var isUsual: Bool { self == .data || self == .agreement || self == .moves }
 
     /// Whether it is about the members' log, and not about clients' data.
     var isAboutLog: Bool { self == .agreement || self == .restores }

@@ -6,12 +6,13 @@ internal import Placement
 internal import RESP
 
 /// A client that goes through all keys, page by page, at one node or another: by SCAN, KEYS or
-/// RANDOMKEY.
+/// RANDOMKEY, or as `martlet-dump export` does: by SCAN, and DEXPORT of each key.
 final class Scanner {
     fileprivate enum Command: String, CaseIterable {
         case scan = "SCAN"
         case keys = "KEYS"
         case any = "RANDOMKEY"
+        case export
     }
 
     fileprivate struct Walk {
@@ -19,6 +20,9 @@ final class Scanner {
         var startedNs: UInt64
         var cursor: UInt64 = 0
         var keys: [[UInt8]] = []
+        /// Keys that an export has listed and not yet fetched.
+        var unfetched: [[UInt8]] = []
+        var isListed = false
         /// Which page is waited for: answers to an earlier question come too late.
         var question = 0
         var askedNs: UInt64 = 0
@@ -29,12 +33,15 @@ final class Scanner {
     private var random: SeededRandom
     private var walk: Walk?
     private var questions = 0
+    /// DEXPORT requests of the latest question that have no response yet.
+    private var fetching = 0
     private let count: Int
     private let wanted: ConsistencyOverride
     private let replicas: Int
     private(set) var requests = Tally()
     /// One step in so many begins a scan.
     private static let startOneIn = 12
+    private static let fetchesMax = 8
     /// Who has no answer after so long asks somebody else.
     private static let patienceNs: UInt64 = 500_000_000
     /// Who has got no further for so long gives up.
@@ -69,7 +76,7 @@ final class Scanner {
 
     /// With nothing wrong any more a scan succeeds.
     func finish() {
-        for command in Command.allCases {
+        for command in [Command.scan, .keys, .any] {
             begin(command)
             for _ in 0..<200 where walk != nil { cluster.wait(ms: 20) }
             if walk != nil {
@@ -105,7 +112,26 @@ final class Scanner {
         let members = cluster.members
         let node = members[Int.random(in: 0..<members.count, using: &random)].index
         guard let walk, cluster.isServing(node) else { return }
+        guard walk.unfetched.isEmpty else {
+            let keys = walk.unfetched.prefix(Self.fetchesMax)
+            fetching = keys.count
+            for key in keys { fetch(key, question, at: node) }
+            return
+        }
         carryOut(walk.next(count: count, &random), question, at: node)
+    }
+
+    /// A key that is gone by now is not exported. After an error it is asked for again.
+    private func fetch(_ key: [UInt8], _ question: Int, at node: Int) {
+        let number = cluster.submit([Array("DEXPORT".utf8), key], at: node, wanted)
+        cluster.listeners[number] = { [weak self] reply in
+            guard let self, walk?.question == question else { return }
+            fetching -= 1
+            guard !reply.isError else { return }
+            walk?.unfetched.removeAll { $0 == key }
+            if reply != .null { walk?.keys.append(key) }
+            if fetching == 0 { goOn() }
+        }
     }
 
     /// Has the node carry out a command, as its session would.
@@ -130,9 +156,15 @@ final class Scanner {
     private func noteReply(_ reply: Reply) {
         // After an error it is asked again, a little later.
         guard !reply.isError, var walk else { return }
-        let isOver = walk.noteReply(reply)
-        self.walk = isOver ? nil : walk
-        guard isOver else { return ask() }
+        walk.isListed = walk.noteReply(reply)
+        self.walk = walk
+        goOn()
+    }
+
+    private func goOn() {
+        guard let walk else { return }
+        guard walk.isListed, walk.unfetched.isEmpty else { return ask() }
+        self.walk = nil
         requests.add(walk.command.rawValue)
         let record = ScanRecord(
             calledNs: Int64(walk.startedNs), answeredNs: Int64(cluster.timeNs),
@@ -146,7 +178,7 @@ extension Scanner.Walk {
     /// The next command that the client sends.
     fileprivate func next(count: Int, _ random: inout SeededRandom) -> KeyWalk? {
         switch command {
-        case .scan:
+        case .scan, .export:
             var request = ScanRequest(cursor: cursor)
             request.count = count
             return KeyScan(request).map { .page($0) }
@@ -158,9 +190,9 @@ extension Scanner.Walk {
     /// Takes the answer to it; returns whether that was the last one.
     fileprivate mutating func noteReply(_ reply: Reply) -> Bool {
         switch command {
-        case .scan:
+        case .scan, .export:
             guard case .page(let page) = ScanAnswer(reply) else { return false }
-            keys += page.keys
+            if command == .export { unfetched += page.keys } else { keys += page.keys }
             cursor = page.next?.rawValue ?? 0
             return page.next == nil
         case .keys:

@@ -29,8 +29,12 @@ final class Simulation {
     private let reshaping: Reshaping?
     /// What happens instead in runs about agreement.
     private let storm: Storm?
+    /// Faults aimed at the log in runs about data.
+    private let aimed: Storm?
     private(set) var requests = Tally()
     private var drilled = Tally()
+    /// The kinds of faults and actions that happened before the faults were ended.
+    private var happened: Set<String> = []
     /// A client that has waited so long gives up; what it asked for may happen all the same.
     private static let patienceNs: UInt64 = 1_500_000_000
     /// How long after healing somebody may still be missed by anybody, in ms: suspicions of a cut
@@ -48,7 +52,8 @@ final class Simulation {
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
-        plan = Plan(seed: seed, mistake, random: &random)
+        let plan = Plan(seed: seed, mistake, random: &random)
+        self.plan = plan
         scene = Scene(try Cluster(plan.options))
         workload = Workload(plan, random: &random)
         faults = FaultMaker(scene, plan, &random)
@@ -57,11 +62,10 @@ final class Simulation {
         scanner = Scanner(scene, &random)
         renewals = Renewals(scene.cluster, mistake)
         reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
-        if let storm = plan.storm {
-            self.storm = Storm(scene, plan, storm, &random)
-        } else {
-            storm = nil
+        storm = plan.storm.map { [scene] in
+            Storm(scene, $0, FaultMaker(scene, plan, &random), &random)
         }
+        aimed = plan.aimedFaults.map { [scene, faults] in Storm(scene, $0, faults, &random) }
         self.random = random
         checkers = [
             AcknowledgementChecker(), DurabilityChecker(), ConvergenceChecker(), ReadChecker(),
@@ -83,8 +87,9 @@ final class Simulation {
     func run() {
         if let storm { return run(storm) }
         keyspaces.setUp()
+        let firstEpoch = cluster.reigns.newestEpoch
         for _ in 0..<plan.steps {
-            faults.step()
+            if let aimed { aimed.step() } else { faults.step() }
             keyspaces.step()
             for index in workload.sessions.indices { step(index) }
             pipelines?.step()
@@ -94,6 +99,7 @@ final class Simulation {
             cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
             guard !isBroken else { return }
         }
+        noteHappened(sinceEpoch: firstEpoch)
         heal()
         if !isBroken { observe(.healed) }
         let hasPurged = !isBroken && purges() && compares()
@@ -108,6 +114,7 @@ final class Simulation {
             cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
             guard !isBroken else { return }
         }
+        noteHappened(sinceEpoch: 0)
         storm.settle()
         if !isBroken { observe(.changed) }
         takeDriverViolations()
@@ -121,6 +128,31 @@ final class Simulation {
         cluster.observer = nil
         drill.run()
         drilled = drill.made
+    }
+
+    /// Counts what took effect, not what was requested: a change counts once a node has adopted it.
+    private func noteHappened(sinceEpoch epoch: UInt64) {
+        happened = Set(((storm ?? aimed)?.made ?? faults.made).rows.map(\.name))
+        happened.remove(Fault.flush.name)
+        let topologies = cluster.reigns.topologies(fromEpoch: epoch)
+        for (earlier, later) in zip(topologies, topologies.dropFirst()) {
+            happened.formUnion(later.actions(since: earlier))
+        }
+        let counts = [
+            Reshaping.Wish.lose.rawValue: reshaping?.made[Reshaping.Wish.lose.rawValue] ?? 0,
+            Activity.purge.rawValue: counters.count { $0.tombstonesPurged > 0 },
+            Activity.expiry.rawValue: counters.count { $0.expirations > 0 },
+            Activity.scan.rawValue: scanner.requests["SCAN"] + scanner.requests["KEYS"],
+            Activity.export.rawValue: scanner.requests["export"],
+            Activity.pipelines.rawValue: pipelines?.requests["in pipelines"] ?? 0,
+        ]
+        happened.formUnion(counts.filter { $0.value > 0 }.keys)
+    }
+
+    /// Those of all shards, in all incarnations.
+    private var counters: [ShardCounters] {
+        cluster.pastCounters
+            + cluster.nodes.flatMap { $0.process?.shards.map(\.plane.counters) ?? [] }
     }
 
     private func goOn() {
@@ -149,7 +181,7 @@ final class Simulation {
         case .answered(let number, let reply):
             scene.history.settle(number, reply, atNs: cluster.timeNs)
         case .damaged(let node, let key, let cause):
-            scene.damage.note(key, node: node, cause, atNs: cluster.timeNs)
+            scene.noteDamage(of: key, on: node, cause)
         case .hintsEvicted(let node, let positions):
             for key in scene.history.keys where positions.contains(key.position) {
                 observe(.damaged(node: node, key, .eviction))
@@ -163,7 +195,8 @@ final class Simulation {
             scene.lastEndNs = cluster.timeNs
             scene.flushes.noteEnd(of: node, atNs: cluster.timeNs)
         case .resumed: scene.lastResumeNs = cluster.timeNs
-        case .trapped(let node, let trap, let target): storm?.spring(trap, at: node, target)
+        case .trapped(let node, let trap, let target):
+            (storm ?? aimed)?.spring(trap, at: node, target)
         default: break
         }
         if secondPart == nil, storm == nil {
@@ -212,6 +245,7 @@ final class Simulation {
     // MARK: Healing
 
     private func heal() {
+        aimed?.calm()
         faults.healAll()
         pipelines?.finish()
         scene.lastResumeNs = cluster.timeNs
@@ -414,7 +448,8 @@ final class Simulation {
     /// What this run has put to the test.
     var exercise: Exercise {
         var exercise = Exercise()
-        exercise.faults = storm?.made ?? faults.made
+        exercise.faults = (storm ?? aimed)?.made ?? faults.made
+        exercise.pairs = Pairs(happened: happened)
         if let secondPart { exercise.faults.add(secondPart.made) }
         if let reshaping { exercise.faults.add(reshaping.made) }
         exercise.faults.add(drilled)
@@ -422,8 +457,7 @@ final class Simulation {
         if let pipelines { exercise.requests.add(pipelines.requests) }
         exercise.requests.add(scanner.requests)
         exercise.requests.add("changes of keyspaces", keyspaces.changes)
-        let running = cluster.nodes.flatMap { $0.process?.shards.map(\.plane.counters) ?? [] }
-        for counters in cluster.pastCounters + running {
+        for counters in counters {
             for child in Mirror(reflecting: counters).children {
                 guard let name = child.label, let count = child.value as? UInt64 else { continue }
                 exercise.engine.add(name, Int(count))

@@ -6,11 +6,16 @@ internal import Membership
 // After the storm: what was asked for comes about, and all agree.
 
 extension Storm {
-    /// Heals everything; then what was asked for must come about, and all must agree on it.
-    func settle() {
+    /// Ends the aimed faults.
+    func calm() {
         for node in cluster.nodes { cluster[node.index].traps = [] }
         while let way = blocks.popFirst() { cluster.network.rules[way] = nil }
         while let node = slowed.popFirst() { cluster[node].diskSlowness = 1 }
+    }
+
+    /// Heals everything; then what was asked for must come about, and all must agree on it.
+    func settle() {
+        calm()
         faults.healAll()
         cluster.mail.tellOfUnknownPlaces()
         cluster.weather = Weather(messageMs: min(cluster.options.weather.messageMs, 5))

@@ -4,7 +4,8 @@ internal import Essentials
 internal import Membership
 
 /// What happens in runs about agreement: members come and go, admins are each other's rivals, and
-/// whoever has just voted, led or confirmed is likely to end at that moment.
+/// whoever has just voted, led or confirmed is likely to end at that moment. Runs about data use the
+/// aimed faults, too.
 final class Storm {
     /// How long the healed cluster may take for one change, in ms. What was asked for in the storm
     /// comes first, and each of that waits 2 s for a newcomer that does not know that it is in.
@@ -33,10 +34,11 @@ final class Storm {
     var leavers: [Int] = []
     var cluster: Cluster { scene.cluster }
 
-    init(_ scene: Scene, _ plan: Plan, _ storm: StormPlan, _ random: inout SeededRandom) {
+    /// - Parameter faults: makes those that are not aimed.
+    init(_ scene: Scene, _ storm: StormPlan, _ faults: FaultMaker, _ random: inout SeededRandom) {
         self.scene = scene
         self.plan = storm
-        faults = FaultMaker(scene, plan, &random)
+        self.faults = faults
         self.random = SeededRandom(seed: random.next())
         joinsLeft = storm.joins
         leaversLeft = storm.leavers
@@ -57,9 +59,12 @@ final class Storm {
         }
         while let dueNs = slowed.nextNs, dueNs <= cluster.timeNs, let node = slowed.popFirst() {
             cluster[node].diskSlowness = 1
+            scene.lastResumeNs = cluster.timeNs
         }
-        for node in cluster.nodes where !node.isRunning && random.oneIn(plan.startOneIn) {
-            cluster.start(node.index)
+        if let startOneIn = plan.startOneIn {
+            for node in cluster.nodes where !node.isRunning && random.oneIn(startOneIn) {
+                cluster.start(node.index)
+            }
         }
         noteArrival()
         if newcomer != nil, cluster.timeNs >= askAgainNs { askForNewcomer() }
@@ -174,14 +179,15 @@ final class Storm {
     /// The process is back so soon that others may still be at the same election.
     private func crash(_ node: Int) {
         cluster.crash(node, losesPower: false)
-        guard !random.oneIn(4) else { return }
+        guard plan.startOneIn == nil || !random.oneIn(4) else { return }
         cluster.plan(
             .restart(node: node),
             inNs: random.durationNs(upToMs: random.oneIn(2) ? 1 : Self.restartMsMax))
     }
 
     private func changeVoter(at leader: Int) {
-        guard let status = cluster.governance.status(of: leader) else { return }
+        guard let status = cluster.governance.status(of: leader), !scene.losses.isMemberLost
+        else { return }
         let member = NodeNumber(
             rawValue: UInt16(Int.random(in: 1...cluster.nodes.count, using: &random)))
         var voters = status.voters

@@ -1,0 +1,37 @@
+internal import Consensus
+internal import Engine
+internal import Membership
+
+/// Holds back a fault or an action at a moment when it could take the last readable copy of a key,
+/// or the majority of the voters. No cluster recovers from that without an operator.
+///
+/// Writes that are lost because as many disks fail as they were written to are not prevented here:
+/// `Damage` excuses them.
+struct LossGuard {
+    unowned let cluster: Cluster
+    /// Whether a change was requested that may leave keys with one replica.
+    private(set) var mayHaveSingleCopies = false
+    var hasCorruption = false
+    /// Whether a member is lost for good and the topology still lists it.
+    var isMemberLost = false
+
+    init(_ cluster: Cluster) { self.cluster = cluster }
+
+    /// Returns whether a change may be requested now that leaves keys with one replica.
+    mutating func allowSingleCopies() -> Bool {
+        guard !hasCorruption, !isMemberLost else { return false }
+        mayHaveSingleCopies = true
+        return true
+    }
+
+    /// Whether the other members have a readable copy of every key, and a majority of sure voters.
+    var mayLoseMember: Bool {
+        !mayHaveSingleCopies && cluster.members.count > 3
+            && cluster.members.allSatisfy { member in
+                let disk = member.disk
+                let voters = cluster.governance.status(of: member.index)?.voters.count
+                return voters ?? .max > 2 && disk.facts.consensus.ballot.isCertain
+                    && !disk.facts.isRestored && disk.gaps.isEmpty && !disk.hasDamagedRecords
+            }
+    }
+}

@@ -1,0 +1,45 @@
+internal import Consensus
+internal import Engine
+internal import Essentials
+
+/// The full mix: a run about data without an injected bug draws a random subset of all faults and
+/// actions, so that every two of them meet in some runs. Its kind only says what it is sure to have.
+extension Plan {
+    /// Faults that change what disks hold. They meet other features in the most ways, so they are
+    /// in more runs, and happen more often there.
+    private static let majorFaults: [Fault] = [.corruption, .diskPutBack, .flush]
+
+    mutating func drawMix(_ seed: UInt64) {
+        var random = SeededRandom(seed: seed ^ 0x6D69_7820_6F66_616C)
+        let kind = RunKind(of: seed)
+        // One number for the whole run: dense runs are where rare kinds meet.
+        let oneIn = Int.random(in: 2...5, using: &random)
+        faults = Fault.allCases.filter { _ in random.oneIn(oneIn) }
+        for fault in Self.majorFaults
+        where random.oneIn(oneIn + 1) || fault == .flush && kind == .flushes {
+            faults += [fault, fault]
+        }
+        faultOneIn = [3, 6, 12, 30][Int.random(in: 0..<4, using: &random)]
+        drawPurgeRest(&random)
+        hasScans = hasScans || random.oneIn(2)
+        if pipelines == nil, random.oneIn(4 * oneIn) {
+            pipelines = PipelinePlan(
+                &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
+        }
+        movesPartitions = kind == .moves || !random.oneIn(kind == .pipelines ? 2 : 4)
+        wishes = Reshaping.Wish.allCases.filter { _ in !random.oneIn(3) }
+        if random.oneIn(oneIn) { drawAimedFaults(&random) }
+    }
+
+    private mutating func drawAimedFaults(_ random: inout SeededRandom) {
+        // A run lasts a few seconds, and is to see several elections.
+        options.control.timing = RaftTiming(
+            learnerHeartbeatNs: 200_000_000, electionNsMin: 300_000_000,
+            electionNsMax: 600_000_000, chunkNs: 200_000_000)
+        // `Reshaping` makes the joins and leaves.
+        let aimed = StormFault.allCases.filter { $0 != .join && $0 != .leave && !random.oneIn(3) }
+        aimedFaults = StormPlan(
+            faults: aimed, faultOneIn: random.oneIn(2) ? 6 : 15, startOneIn: nil, joins: 0,
+            leavers: [])
+    }
+}
