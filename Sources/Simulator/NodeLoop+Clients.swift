@@ -121,7 +121,7 @@ extension NodeLoop {
         }
         progress.replies[Int(sequence - progress.firstSequence)] = reply
         progress.missing -= 1
-        guard progress.missing == 0 else { return }
+        guard progress.missing == 0, !connection.isBroken else { return }
         let replies = progress.replies
         progress.replies = []
         advance(progress, pending.sequence, replies, connection)
@@ -148,7 +148,8 @@ extension NodeLoop {
         for connection in dirty where !connection.isBroken {
             let output = connection.output
             connection.output = []
-            for (pending, reply) in output {
+            // A fault may end the process as soon as a client has seen a reply.
+            for (pending, reply) in output where !connection.isBroken {
                 if let number = pending.request { cluster.answer(number, reply) }
                 connection.answered.append((pending.command.tag, pending.command.words, reply))
             }

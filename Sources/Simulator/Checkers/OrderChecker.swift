@@ -9,7 +9,8 @@ internal import Records
 /// order: each reply is the one that follows from all before it, whatever nodes the client has gone
 /// through, and in the end the key holds what is left of it.
 ///
-/// A key whose client was not told what became of a command is judged no more.
+/// A key whose client was not told what became of a command is judged no more, nor one that was
+/// flushed.
 final class OrderChecker: Checker {
     let rule = Rule.inTheirOrder
     private(set) var cases = 0
@@ -45,6 +46,7 @@ final class OrderChecker: Checker {
                 spoil(operation.key, scene)
             }
         case .damaged(_, let key, _): spoil(key, scene)
+        case .flushed: for key in scene.history.keys where states[key] != nil { spoil(key, scene) }
         default: break
         }
     }

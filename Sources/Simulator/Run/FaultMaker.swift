@@ -51,7 +51,7 @@ final class FaultMaker {
     }
 
     /// One step of the run: ends what is due, and perhaps makes something new.
-    func step() {
+    func step(makesFaults: Bool = true) {
         if plan.faults.contains(.diskPutBack) { backups.step() }
         while let dueNs = ends.nextNs, dueNs <= cluster.timeNs, let end = ends.popFirst() {
             carryOut(end)
@@ -64,11 +64,18 @@ final class FaultMaker {
                 plan(.start(node), upToMs: 20)
             }
         }
-        guard !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
+        guard makesFaults, !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
         make(plan.faults[Int.random(in: 0..<plan.faults.count, using: &random)])
     }
 
     func healAll() {
+        endAll()
+        ambushes.end()
+        readDamagedAnew()
+    }
+
+    /// Ends all faults that last. Damaged records stay, and so do faults that wait for their moment.
+    func endAll() {
         while let end = ends.popFirst() {
             switch end {
             case .flap(let one, let other, _): heal(one, other)
@@ -82,8 +89,7 @@ final class FaultMaker {
             cluster.start(index)
             skew(index, 0)
         }
-        ambushes.end()
-        readDamagedAnew()
+        scene.lastResumeNs = cluster.timeNs
     }
 
     /// A client was answered.

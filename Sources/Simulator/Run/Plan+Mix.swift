@@ -19,6 +19,10 @@ extension Plan {
         where random.oneIn(oneIn + 1) || fault == .flush && kind == .flushes {
             faults += [fault, fault]
         }
+        // These need a particular read to come by, and are otherwise too rare to meet all others.
+        for fault in [Fault.blackoutAfterRead, .isolationAfterRead] where faults.contains(fault) {
+            faults += [fault, fault]
+        }
         faultOneIn = [3, 6, 12, 30][Int.random(in: 0..<4, using: &random)]
         drawPurgeRest(&random)
         hasScans = hasScans || random.oneIn(2)
@@ -29,13 +33,19 @@ extension Plan {
         movesPartitions = kind == .moves || !random.oneIn(kind == .pipelines ? 2 : 4)
         wishes = Reshaping.Wish.allCases.filter { _ in !random.oneIn(3) }
         if random.oneIn(oneIn) { drawAimedFaults(&random) }
+        if aimedFaults != nil || random.oneIn(2) {
+            // A run lasts a few seconds, and is to see several elections.
+            options.control.timing = RaftTiming(
+                learnerHeartbeatNs: 200_000_000, electionNsMin: 300_000_000,
+                electionNsMax: 600_000_000, chunkNs: 200_000_000)
+        }
+        lulls = (0..<[0, 1, 1, 1, 2][Int.random(in: 0..<5, using: &random)]).map { _ in
+            Int.random(in: steps / 10...steps * 2 / 3, using: &random)
+        }
+        hasSecondPart = hasSecondPart && random.oneIn(2)
     }
 
     private mutating func drawAimedFaults(_ random: inout SeededRandom) {
-        // A run lasts a few seconds, and is to see several elections.
-        options.control.timing = RaftTiming(
-            learnerHeartbeatNs: 200_000_000, electionNsMin: 300_000_000,
-            electionNsMax: 600_000_000, chunkNs: 200_000_000)
         // `Reshaping` makes the joins and leaves.
         let aimed = StormFault.allCases.filter { $0 != .join && $0 != .leave && !random.oneIn(3) }
         aimedFaults = StormPlan(

@@ -49,6 +49,8 @@ final class Simulation {
     /// How long replicas may take to find out that they hold the same, in ms.
     private static let comparingMsMax = 60_000
     private static let purgingMsMax = 30_000
+    private static let lullMs = 3000
+    private static let lullSteps = 50
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
@@ -88,15 +90,9 @@ final class Simulation {
         if let storm { return run(storm) }
         keyspaces.setUp()
         let firstEpoch = cluster.reigns.newestEpoch
-        for _ in 0..<plan.steps {
-            if let aimed { aimed.step() } else { faults.step() }
-            keyspaces.step()
-            for index in workload.sessions.indices { step(index) }
-            pipelines?.step()
-            renewals?.step()
-            if plan.hasScans { scanner.step() }
-            reshaping?.step()
-            cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
+        for number in 0..<plan.steps {
+            if plan.lulls.contains(number) { lull() }
+            step(makesFaults: true, msMax: plan.stepMsMax)
             guard !isBroken else { return }
         }
         noteHappened(sinceEpoch: firstEpoch)
@@ -106,6 +102,32 @@ final class Simulation {
         if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
         if !isBroken, plan.hasSecondPart { goOn() }
         takeDriverViolations()
+    }
+
+    private func step(makesFaults: Bool, msMax: Int) {
+        if let aimed {
+            aimed.step(makesFaults: makesFaults)
+        } else {
+            faults.step(makesFaults: makesFaults)
+        }
+        keyspaces.step()
+        for index in workload.sessions.indices { step(index) }
+        pipelines?.step()
+        renewals?.step()
+        if plan.hasScans { scanner.step() }
+        reshaping?.step()
+        cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &random))
+    }
+
+    /// Clients and admins go on at a slower pace, without new faults, for long enough to purge.
+    private func lull() {
+        if !random.oneIn(4) { faults.endAll() }
+        let restMs = cluster.options.purgeRestMs
+        let ms = restMs < Self.purgingMsMax ? Self.lullMs + restMs : Self.lullMs
+        for index in 1...cluster.nodes.count { cluster.sweep(index) }
+        for _ in 0..<Self.lullSteps where !isBroken {
+            step(makesFaults: false, msMax: 2 * ms / Self.lullSteps)
+        }
     }
 
     private func run(_ storm: Storm) {

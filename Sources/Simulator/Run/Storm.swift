@@ -52,8 +52,8 @@ final class Storm {
 
     // MARK: Safety
 
-    func step() {
-        faults.step()
+    func step(makesFaults: Bool = true) {
+        faults.step(makesFaults: makesFaults)
         while let dueNs = blocks.nextNs, dueNs <= cluster.timeNs, let way = blocks.popFirst() {
             cluster.network.rules[way] = nil
         }
@@ -68,7 +68,7 @@ final class Storm {
         }
         noteArrival()
         if newcomer != nil, cluster.timeNs >= askAgainNs { askForNewcomer() }
-        guard !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
+        guard makesFaults, !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
         let fault = plan.faults[Int.random(in: 0..<plan.faults.count, using: &random)]
         if make(fault) { note(fault) }
     }
