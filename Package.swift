@@ -189,7 +189,7 @@ let package = Package(
                 "PeerProtocol", "Placement", "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Simulator"]),
+        tests("SimulatorTests", ["Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform"]),
         tests("StorageTests", ["CRocksDB", "Essentials", "Records", "Storage"]),

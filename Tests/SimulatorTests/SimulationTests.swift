@@ -2,29 +2,10 @@ import Simulator
 import Synchronization
 import Testing
 
-/// Whole clusters, drawn from seeds. Fresh ones are run by `martlet-sim`, from `tools/test`.
+/// Whole clusters, drawn from fixed seeds. `tools/soak` runs fresh ones.
 @Suite struct SimulationTests {
-    private static let seeds = first(70) { $0.isUsual } + onceBroken
-    /// A command that had written before a flush, and was begun anew, was denied; and a node took
-    /// what a client remembered of a purged key for writes that it had forgotten; and a value that
-    /// was lifted was counted under the deadline of another. The last six misled checkers, by
-    /// members that are gone, a read beside a purge, a PERSIST that lay with a fallback, and a
-    /// right clock of one who was no member yet.
-    private static let onceBroken: [UInt64] = [
-        121_002_569, 121_002_873, 300_010_978, 536, 2152, 906_442, 932_318, 1_391_788_855,
-        1_391_790_572, 440_002_030, 440_022_916,
-    ]
-    /// What only other kinds of runs bring about counts, too.
-    private static let otherSeeds =
-        first(5) { $0 == .restores } + first(18) { $0 == .flushes } + first(20) { $0 == .pipelines }
-        + first(6) { $0 == .moves }
-
-    /// Some of its loops fall so far behind that they refuse commands.
-    private static let slowSeed = (167...999).first { RunKind(of: $0).isUsual } ?? 0
-
-    private static func first(_ count: Int, _ isWanted: (RunKind) -> Bool) -> [UInt64] {
-        Array((0..<1000 as Range<UInt64>).filter { isWanted(RunKind(of: $0)) }.prefix(count))
-    }
+    /// Not those that `tools/test` gives to `martlet-sim`.
+    private static let seeds = Array(1000..<1110) + RegressionSeeds.all
 
     /// A run is the most expensive thing here, and one serves several tests.
     private static let results = Mutex<[UInt64: SimulationResult]>([:])
@@ -41,7 +22,7 @@ import Testing
         #expect(result.findings == [], "seed \(seed): \(result.plan)")
     }
 
-    @Test(arguments: [3, 1 << 40] as [UInt64])
+    @Test(arguments: [1003, 1 << 40] as [UInt64])
     func `a seed gives the same run, with its events or without`(seed: UInt64) throws {
         let one = try Self.result(seed)
         let traced = try SimulationResult(running: seed, eventsMax: 100)
@@ -51,14 +32,14 @@ import Testing
     }
 
     @Test func `different seeds give different runs`() throws {
-        let prints = try (0..<5).map { try Self.result($0).fingerprint }
+        let prints = try (1000..<1005).map { try Self.result($0).fingerprint }
         #expect(Set(prints).count == 5)
     }
 
     /// From the last seed on, to meet the runs of the other test in the middle.
     @Test func `every checker sees its case, and every kind of fault is made`() throws {
         var exercise = Exercise()
-        for seed in [Self.slowSeed] + Self.otherSeeds + Self.seeds.reversed() {
+        for seed in Self.seeds.reversed() {
             exercise.add(try Self.result(seed).exercise)
         }
         #expect(exercise.checks.rows.filter { $0.count == 0 }.map(\.name) == [])

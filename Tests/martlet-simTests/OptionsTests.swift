@@ -41,7 +41,7 @@ import Testing
     @Test func `every option is in the help`() {
         let names = [
             "seeds", "seconds", "kind", "first-seed", "seed", "trace", "events", "jobs", "bugs",
-            "bug",
+            "bug", "all-pairs",
         ]
         for name in names {
             #expect(Options.help.contains("  --\(name) "))

@@ -1,0 +1,23 @@
+/// Every seed that has ever broken a rule. `SimulationTests` runs them all.
+///
+/// Add a seed when its cause is fixed. What a seed draws changes with the simulator and the engine,
+/// so a product fault also needs a test of its own.
+enum RegressionSeeds {
+    static let all: [UInt64] = [
+        // A command that had written before a flush, and was started again, was rejected.
+        121_002_569, 121_002_873,
+        // A client's context of a purged key was taken for writes that the node had forgotten.
+        300_010_978,
+        // A superseding value was counted under the expiry of another.
+        536, 2152,
+        // Checkers were misled by former members, a read beside a purge, a PERSIST held by a
+        // fallback node, and the correct clock of a node that was no member yet.
+        906_442, 932_318, 1_391_788_855, 1_391_790_572, 440_002_030, 440_022_916,
+        // Named in the commits that fixed them.
+        602_931, 660_309, 1_100_094, 1_103_881, 1_103_986, 1_104_069, 950_006_774,
+        // A move that was still advancing exceeded a limit on the sum of all steps.
+        4_289_211_627,
+        // With the injected bug `coversWhatCameAfter`: a lost record left its tree twice.
+        3030,
+    ]
+}
