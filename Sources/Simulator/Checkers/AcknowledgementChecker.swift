@@ -42,6 +42,15 @@ final class AcknowledgementChecker: Checker {
         for topology in scene.cluster.reigns.topologies(fromEpoch: epoch ?? 0) {
             lack = self.lack(of: operation, dots, by: topology, in: scene.cluster)
             if lack == nil { return }
+            // A hint for a lost member goes to a replica that may have the write already.
+            let hasLostReplica = topology.replicas(of: operation.key).primaries.contains {
+                topology.standing(of: $0) == .lost
+            }
+            if hasLostReplica,
+                scene.fallbacks.contains(operation.key, from: operation.startedNs, to: .max)
+            {
+                return scene.excuse(self, "a hint for a lost member was one of the copies")
+            }
         }
         if let lack { scene.fail(self, "\(operation.text) \(lack)") }
     }

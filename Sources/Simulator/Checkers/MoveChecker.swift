@@ -83,7 +83,9 @@ final class MoveChecker: Checker {
                 scene.excuse(self, "a disk lost it")
                 continue
             }
-            guard !scene.cluster.buried(key: write.key).contains(write.dot) else { continue }
+            guard !scene.cluster.buried(key: write.key).contains(write.dot),
+                scene.madeSinceFlush(of: write.key).contains(write.dot)
+            else { continue }
             cases += 1
             guard !node.disk.isDurable(write.dot, of: write.key, orFor: []) else { continue }
             let key = Text.show(write.key.bytes)
