@@ -39,10 +39,18 @@ extension Plan {
                 learnerHeartbeatNs: 200_000_000, electionNsMin: 300_000_000,
                 electionNsMax: 600_000_000, chunkNs: 200_000_000)
         }
+        shorten()
         lulls = (0..<[0, 1, 1, 1, 2][Int.random(in: 0..<5, using: &random)]).map { _ in
             Int.random(in: steps / 10...steps * 2 / 3, using: &random)
         }
         hasSecondPart = hasSecondPart && random.oneIn(2)
+    }
+
+    /// Many small runs find more than a few large ones, and lulls add steps of their own.
+    private mutating func shorten() {
+        steps = min(steps, pipelines == nil ? 250 : 150)
+        if options.nodes > 5 { options.shards = min(options.shards, options.nodes > 7 ? 1 : 2) }
+        if let commandsMax = pipelines?.commandsMax { pipelines?.commandsMax = commandsMax / 2 }
     }
 
     private mutating func drawAimedFaults(_ random: inout SeededRandom) {
