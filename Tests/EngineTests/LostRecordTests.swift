@@ -2,6 +2,7 @@ import AntiEntropy
 import Causality
 import Commands
 import Essentials
+import Membership
 import Objects
 import PeerProtocol
 import Placement

@@ -1,4 +1,5 @@
 import Consensus
+import Essentials
 import Testing
 
 @testable import Engine

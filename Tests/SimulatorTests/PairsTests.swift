@@ -5,7 +5,8 @@ import Testing
 
 /// Counting which faults and actions have met.
 @Suite struct PairsTests {
-    private let (flush, crash) = (Fault.flush.name, Fault.crash.name)
+    private let flush = Fault.flush.name
+    private let crash = Fault.crash.name
     private let purge = Activity.purge.rawValue
 
     @Test func `two kinds are a pair only if they happened in one run`() {
