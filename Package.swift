@@ -1,7 +1,8 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// One set of strict settings for every target: see the architecture article for what each one buys.
+/// One set of strict settings for every target: see the architecture article for what each one
+/// buys.
 let portable: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .strictMemorySafety(),
@@ -12,8 +13,8 @@ let portable: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
-/// Whether two hold one property at a time, which the compiler cannot always say, is looked at while
-/// a program runs. That costs a request a tenth of its instructions, so programs for users do
+/// Whether two hold one property at a time, which the compiler cannot always say, is looked at
+/// while a program runs. That costs a request a tenth of its instructions, so programs for users do
 /// without, and `tools/test` and debug builds look.
 let strict: [SwiftSetting] =
     [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))] + portable
@@ -22,9 +23,9 @@ let strict: [SwiftSetting] =
 let optimised: [SwiftSetting] =
     [.unsafeFlags(["-cross-module-optimization"], .when(configuration: .release))]
 
-/// What other packages can use: the package manager lets nobody depend on flags that it calls unsafe.
-/// The server loses nothing by that: what it uses of these has no classes, and only there is anything
-/// looked at while a program runs.
+/// What other packages can use: the package manager lets nobody depend on flags that it calls
+/// unsafe. The server loses nothing by that: what it uses of these has no classes, and only there
+/// is anything looked at while a program runs.
 func shared(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
     .target(name: name, dependencies: dependencies, swiftSettings: portable)
 }
@@ -52,9 +53,9 @@ func support(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target
         name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: strict)
 }
 
-/// As a shared library RocksDB calls the loader for a thread's counters at every comparison of keys:
-/// a fifteenth of a write. `MARTLET_ROCKSDB=shared` is for sanitizers, which tell a library by its
-/// file, and for systems that have no other.
+/// As a shared library RocksDB calls the loader for a thread's counters at every comparison of
+/// keys: a fifteenth of a write. `MARTLET_ROCKSDB=shared` is for sanitizers, which tell a library
+/// by its file, and for systems that have no other.
 let rocksDB =
     Context.environment["MARTLET_ROCKSDB"] == "shared"
     ? ["rocksdb"] : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd"]

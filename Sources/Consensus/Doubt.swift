@@ -25,6 +25,19 @@ struct Doubt: Sendable {
     var departed: [NodeNumber] = []
     var anchor: LogPosition?
 
+    func silent(among witnesses: [NodeNumber]) -> [NodeNumber] {
+        witnesses.filter { witness in !answers.contains { $0.node == witness } }
+    }
+
+    /// Whether a log that ends at `last` is as new as those of all who have answered.
+    func isMatched(by last: LogPosition) -> Bool {
+        answers.allSatisfy { last.isAsNew(as: $0.last) }
+    }
+
+    mutating func note(candidate: NodeNumber) {
+        if !candidates.contains(candidate) { candidates.append(candidate) }
+    }
+
     mutating func note(_ testimony: Testimony, term: UInt64, from node: NodeNumber) {
         let answer = Answer(
             node: node, term: term, last: testimony.last, witnesses: testimony.witnesses)

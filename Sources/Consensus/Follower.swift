@@ -33,4 +33,29 @@ struct Follower: Sendable {
         /// Entries from here on were made after the node has forgotten what it has.
         let firstIndex: UInt64
     }
+
+    /// The node has no entry at `previousIndex`. Returns whether it is to be probed again.
+    mutating func noteMismatch(_ previousIndex: UInt64, hint: UInt64) -> Bool {
+        guard previousIndex > match, previousIndex < next else { return false }
+        switch mode {
+        case .restoring: return false
+        case .probing:
+            // An answer to an earlier probe says nothing about this one.
+            guard previousIndex == next - 1 else { return false }
+        case .streaming: break
+        }
+        next = max(match, min(hint, previousIndex - 1)) + 1
+        mode = .probing(isWaiting: false)
+        inFlight = []
+        return true
+    }
+
+    /// The node lacks entries that it had confirmed.
+    mutating func noteForgotten(_ previousIndex: UInt64, hint: UInt64) {
+        guard previousIndex > 0, previousIndex <= match else { return }
+        match = min(hint, previousIndex - 1)
+        next = previousIndex + 1
+        mode = .probing(isWaiting: true)
+        inFlight = []
+    }
 }

@@ -31,10 +31,10 @@ public import Essentials
 // where there were up to two voters: there a learner that became the third may be the only one, so
 // learners are asked as well.
 //
-// A learner's log may then be the newest one, and no voter could ever match it. So a learner that is
-// being asked, and hears no leader, stands for election itself. That is safe for the same reason as
-// a leader that removes itself: only the voters' votes and confirmations count. It replicates its
-// log and steps down at its first commit.
+// A learner's log may then be the newest one, and no voter could ever match it. So a learner that
+// is being asked, and hears no leader, stands for election itself. That is safe for the same reason
+// as a leader that removes itself: only the voters' votes and confirmations count. It replicates
+// its log and steps down at its first commit.
 
 /// What a node tells another that is in doubt.
 public struct Testimony: Hashable, Sendable {
@@ -113,15 +113,12 @@ extension Raft {
         guard let sinceNs = doubt.sinceNs, hasHeardAll(doubt) else { return false }
         // Where it knows of nobody else, those whom it has forgotten are heard by then.
         if doubt.answers.isEmpty, nowNs < sinceNs + timing.electionNsMax { return false }
-        return doubt.answers.allSatisfy { log.last.isAsNew(as: $0.last) }
+        return doubt.isMatched(by: log.last)
     }
 
     private func hasHeardAll(_ doubt: Doubt) -> Bool {
-        bug == .trustsFewAnswers
-            ? !doubt.answers.isEmpty
-            : witnesses(of: doubt).allSatisfy { witness in
-                doubt.answers.contains { $0.node == witness }
-            }
+        if bug == .trustsFewAnswers { return !doubt.answers.isEmpty }
+        return doubt.silent(among: witnesses(of: doubt)).isEmpty
     }
 
     /// Whether this node's vote counts for a candidate whose log ends at `last`.
@@ -129,11 +126,6 @@ extension Raft {
         guard let doubt else { return true }
         return !doubt.answers.isEmpty && hasHeardAll(doubt)
             && doubt.answers.allSatisfy { asked > $0.term && last.isAsNew(as: $0.last) }
-    }
-
-    mutating func noteCandidate(_ candidate: NodeNumber) {
-        guard doubt?.candidates.contains(candidate) == false else { return }
-        doubt?.candidates.append(candidate)
     }
 
     // MARK: The others
@@ -155,11 +147,9 @@ extension Raft {
         guard let doubt else {
             return doubtful.contains { isHeard($0, within: timing.electionNsMax, now.monotonicNs) }
         }
-        let silent = witnesses(of: doubt).filter { witness in
-            !doubt.answers.contains { $0.node == witness }
-        }
+        let silent = doubt.silent(among: witnesses(of: doubt))
         return silent.contains(learner) && !silent.contains(where: isVoter)
-            && doubt.answers.allSatisfy { log.last.isAsNew(as: $0.last) }
+            && doubt.isMatched(by: log.last)
     }
 
     mutating func answer(inquiry: UInt64, of sender: NodeNumber) {
@@ -187,19 +177,10 @@ extension Raft {
             .takeOver, .position:
             guard !message.isSure else { return }
             if case .mismatched(let previous, let hint) = message.kind, message.term == term {
-                probeAgain(index, previous, hint)
+                followers[index].noteForgotten(previous, hint: hint)
             }
             if doubt == nil { mark(index, nil, nowNs) }
         }
-    }
-
-    /// The follower lacks entries that it had before.
-    private mutating func probeAgain(_ index: Int, _ previousIndex: UInt64, _ hint: UInt64) {
-        guard previousIndex > 0, previousIndex <= followers[index].match else { return }
-        followers[index].match = min(hint, previousIndex - 1)
-        followers[index].next = previousIndex + 1
-        followers[index].mode = .probing(isWaiting: true)
-        followers[index].inFlight = []
     }
 
     /// Nothing that the follower confirms counts before it has the entry made now, and is sure.

@@ -40,7 +40,7 @@ extension Raft {
         _ asked: UInt64, _ last: LogPosition, _ election: RaftMessage.Election,
         from candidate: NodeNumber, _ nowNs: UInt64
     ) {
-        noteCandidate(candidate)
+        doubt?.note(candidate: candidate)
         let isSure = self.isSure(of: last, term: asked)
         // As long as there is a leader, nobody is helped to replace it: a node that was removed, or
         // cut off for a while, does not disturb.

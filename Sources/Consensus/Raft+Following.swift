@@ -9,8 +9,8 @@ extension Raft {
     ) {
         // Everything that is committed here is in the leader's log, too.
         if previous.index > commitIndex, log.term(at: previous.index) != previous.term {
-            return send(
-                sender, .mismatched(previousIndex: previous.index, hint: hint(before: previous)))
+            let hint = log.hint(before: previous, commitIndex: commitIndex)
+            return send(sender, .mismatched(previousIndex: previous.index, hint: hint))
         }
         if bug == .truncatesTooMuch { truncate(from: previous.index + 1) }
         for entry in entries where entry.index > commitIndex {
@@ -33,16 +33,5 @@ extension Raft {
         guard index <= log.last.index else { return }
         log.truncate(from: index)
         write.removedFrom = min(write.removedFrom ?? .max, index)
-    }
-
-    /// Where the logs may agree: before everything of the term that is another one there. Not
-    /// before what is committed.
-    private func hint(before previous: LogPosition) -> UInt64 {
-        guard let term = log.term(at: previous.index) else {
-            return min(log.last.index, previous.index - 1)
-        }
-        var index = previous.index - 1
-        while index > commitIndex, log.term(at: index) == term { index -= 1 }
-        return index
     }
 }

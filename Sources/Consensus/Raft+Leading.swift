@@ -200,19 +200,8 @@ extension Raft {
         _ previousIndex: UInt64, hint: UInt64, by node: NodeNumber, _ nowNs: UInt64
     ) {
         guard role == .leader, let index = followerIndex(node),
-            previousIndex > followers[index].match, previousIndex < followers[index].next
+            followers[index].noteMismatch(previousIndex, hint: hint)
         else { return }
-        switch followers[index].mode {
-        case .restoring: return
-        case .probing:
-            // An answer to an earlier probe says nothing about this one.
-            guard previousIndex == followers[index].next - 1 else { return }
-        case .streaming: break
-        }
-        let match = followers[index].match
-        followers[index].next = max(match, min(hint, previousIndex - 1)) + 1
-        followers[index].mode = .probing(isWaiting: false)
-        followers[index].inFlight = []
         send(to: index, nowNs)
     }
 

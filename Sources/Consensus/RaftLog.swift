@@ -53,6 +53,17 @@ struct RaftLog: Sendable {
             + entries.compactMap { $0.index > index ? $0.payload.electorate : nil }
     }
 
+    /// Where the logs may agree: before everything of the term that is another one there. Not
+    /// before what is committed.
+    func hint(before previous: LogPosition, commitIndex: UInt64) -> UInt64 {
+        guard let known = term(at: previous.index) else {
+            return min(last.index, previous.index - 1)
+        }
+        var index = previous.index - 1
+        while index > commitIndex, term(at: index) == known { index -= 1 }
+        return index
+    }
+
     /// What the entries after `index` take, in bytes.
     func size(after index: UInt64) -> Int {
         entries.reversed().prefix { $0.index > index }.reduce(0) { $0 + $1.size }

@@ -1,6 +1,9 @@
 import AntiEntropy
+import Causality
+import Commands
 import Essentials
 import Membership
+import Objects
 import Placement
 import Records
 import Testing
@@ -45,22 +48,27 @@ import Testing
             Segments.start(of: 10 * $0, partition, partitioning, scale: 1)
         }
         let names = positions.map { RecordKey.first(at: $0) }
-        let marks = (1...4).map { KeyMark(value: UInt64($0), isTombstone: false) }
+        var object = Object()
+        object.write(
+            .assign([1], deadline: .remove),
+            dot: Dot(actor: Actor(node: node, epochMs: 1), counter: 1),
+            stamp: Timestamp(rawValue: 1), nowMs: 0)
+        let records = names.map { Record(key: $0, value: object.encoded()) }
+        let marks = records.map(Object.mark(of:))
         for index in 0..<4 {
             trees.note(positions[index], names[index], from: .none, to: marks[index])
         }
         let first = try #require(nextScan(&trees, &scope))
-        #expect(trees.finishScan(first.token, .chunk([], next: names[2]), &scope))
+        #expect(trees.finishScan(first.token, .chunk(Array(records[..<2]), next: names[2]), &scope))
         let changed = KeyMark(value: 77, isTombstone: false)
         trees.note(positions[1], names[1], from: marks[1], to: changed)
         let second = try #require(nextScan(&trees, &scope))
         trees.note(positions[3], names[3], from: marks[3], to: changed)
-        #expect(trees.finishScan(second.token, .chunk([], next: nil), &scope))
+        #expect(trees.finishScan(second.token, .chunk(Array(records[2...]), next: nil), &scope))
         let tree = try #require(trees[partition])
         #expect(tree.scale == 1)
-        // Nothing was on the disk, so only what has changed since is counted.
-        #expect(tree[10].marks == 77 &- 2)
-        #expect(tree[30].marks == 77)
+        #expect(
+            [0, 10, 20, 30].map { tree[$0].marks } == [marks[0].value, 77, marks[2].value, 77])
         #expect(trees[PartitionID(rawValue: 4)]?.scale == 0)
     }
 

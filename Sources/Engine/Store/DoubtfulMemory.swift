@@ -61,9 +61,9 @@ extension ObjectStore {
         doubtful.add(partition, upTo: scope.batches.written, cache)
     }
 
-    /// The object in `slot` is about to be replaced, which subtracts its mark from the trees. If its
-    /// record may be one of those that were lost, the trees no longer contain that mark, and the
-    /// partition has to be counted again.
+    /// The object in `slot` is about to be replaced, which subtracts its mark from the trees. If
+    /// its record may be one of those that were lost, the trees no longer contain that mark, and
+    /// the partition has to be counted again.
     @inline(never)
     mutating func distrustMark(slot: Int, _ scope: Scope) {
         let key = cache[slot].key

@@ -74,7 +74,8 @@ final class FaultMaker {
         readDamagedAnew()
     }
 
-    /// Ends all faults that last. Damaged records stay, and so do faults that wait for their moment.
+    /// Ends all faults that last. Damaged records stay, and so do faults that wait for their
+    /// moment.
     func endAll() {
         while let end = ends.popFirst() {
             switch end {

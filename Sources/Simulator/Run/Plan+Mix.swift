@@ -3,7 +3,8 @@ internal import Engine
 internal import Essentials
 
 /// The full mix: a run about data without an injected bug draws a random subset of all faults and
-/// actions, so that every two of them meet in some runs. Its kind only says what it is sure to have.
+/// actions, so that every two of them meet in some runs. Its kind only says what it is sure to
+/// have.
 extension Plan {
     /// Faults that change what disks hold. They meet other features in the most ways, so they are
     /// in more runs, and happen more often there.

@@ -19,8 +19,8 @@ struct Plan {
     var steps: Int
     /// The longest time between two steps, in ms.
     var stepMsMax: Int
-    /// The steps that a lull precedes: a few seconds without new faults. Topology changes and purges
-    /// need that long, and later faults then meet them half done, or their results.
+    /// The steps that a lull precedes: a few seconds without new faults. Topology changes and
+    /// purges need that long, and later faults then meet them half done, or their results.
     var lulls: [Int] = []
     var faults: [Fault]
     /// One step in so many brings a fault.

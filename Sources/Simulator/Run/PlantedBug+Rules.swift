@@ -51,6 +51,13 @@ extension PlantedBug {
         case .takesCutForForgotten: [.doubtsHaveReasons]
         case .looksWhereWritten: [.everybodyIsSeen, .everythingWorksAgain]
         case .leavesOutOfTurn: [.inTheirTurn]
+        default: rules(brokenInBackgroundBy: bug)
+        }
+    }
+
+    /// Those of Merkle trees, purges, anti-entropy and moves.
+    private static func rules(brokenInBackgroundBy bug: DeliberateBug) -> [Rule] {
+        switch bug {
         case .treesMissMerges, .treesCountTwice, .finerTreesMissStores, .treesComeLate,
             .treesOutlivePurge, .treesOutliveFlush, .countsOverStores, .trustsTreesOfDamage,
             .treesTellExpiry, .seedsWithoutTree, .sharesMissStores, .splitMixesTrees:
@@ -77,6 +84,8 @@ extension PlantedBug {
         case .keepsWhatIsGiven, .shedsNothing: [.givenUpIsGone]
         case .retiresLiveActors: [.nothingLost, .countersExact, .laterWins]
         case .countsMissMerges: [.keysCounted]
+        // A bug without rules is never found, and fails `PlantedBugTests`.
+        default: []
         }
     }
 

@@ -4,8 +4,8 @@ internal import Essentials
 internal import Membership
 
 /// What happens in runs about agreement: members come and go, admins are each other's rivals, and
-/// whoever has just voted, led or confirmed is likely to end at that moment. Runs about data use the
-/// aimed faults, too.
+/// whoever has just voted, led or confirmed is likely to end at that moment. Runs about data use
+/// the aimed faults, too.
 final class Storm {
     /// How long the healed cluster may take for one change, in ms. What was asked for in the storm
     /// comes first, and each of that waits 2 s for a newcomer that does not know that it is in.
