@@ -58,7 +58,8 @@ func support(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target
 /// by its file, and for systems that have no other.
 let rocksDB =
     Context.environment["MARTLET_ROCKSDB"] == "shared"
-    ? ["rocksdb"] : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd"]
+    ? ["rocksdb", "lz4", "zstd", "xxhash"]
+    : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
 
 let package = Package(
     name: "martlet",
@@ -118,8 +119,7 @@ let package = Package(
             ]),
         // Edges.
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials"]),
-        library(
-            "Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "CXXHash", "Essentials", "Records"]),
+        library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
         library("Logging", ["Essentials", "Platform"]),
         library("Settings", ["Commands", "Essentials", "Logging", "Placement", "Platform"]),
         library(
@@ -193,7 +193,8 @@ let package = Package(
         tests("SimulatorTests", ["Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform"]),
-        tests("StorageTests", ["CRocksDB", "Essentials", "Records", "Storage"]),
+        tests(
+            "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(

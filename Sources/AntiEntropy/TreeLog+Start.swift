@@ -87,6 +87,9 @@ extension TreeLog {
     private static let droppingKey = key(loop: Int(UInt16.max), 0)
     private static let recordSizeMax = 64 << 10
 
+    /// Stands for records that the disk has lost: no tree is known then.
+    public static let loss = Record(key: droppingKey, value: [0xFF])
+
     /// What a start writes where it drops all that partitions hold: it goes after what any loop has
     /// written, of all keys or of some.
     public static func dropping(

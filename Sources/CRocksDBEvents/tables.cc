@@ -1,6 +1,5 @@
 #include "tables.h"
 
-#include <algorithm>
 #include <cstring>
 #include <memory>
 #include <string>
@@ -11,23 +10,26 @@
 #include <rocksdb/table_properties.h>
 #include <rocksdb/utilities/ldb_cmd.h>
 
+#include "files.hh"
+
 namespace {
 
 char *Told(const rocksdb::Status &status) {
   return status.ok() ? nullptr : strdup(status.ToString().c_str());
 }
 
+rocksdb::Options ReaderOptions() {
+  rocksdb::Options options;
+  options.env = martlet::GuardedEnv();
+  return options;
+}
+
 }  // namespace
 
-char *martlet_table_check(const char *path, int is_whole, char *family, size_t family_size) {
-  rocksdb::SstFileReader reader{rocksdb::Options()};
-  rocksdb::Status status = reader.Open(path);
-  if (!status.ok()) return Told(status);
-  const std::string name = reader.GetTableProperties()->column_family_name;
-  const size_t size = std::min(name.size(), family_size - 1);
-  memcpy(family, name.data(), size);
-  family[size] = 0;
-  return is_whole ? Told(reader.VerifyChecksum()) : nullptr;
+char *martlet_table_check(const char *path, int is_whole) {
+  rocksdb::SstFileReader reader{ReaderOptions()};
+  const rocksdb::Status status = reader.Open(path);
+  return Told(status.ok() && is_whole ? reader.VerifyChecksum() : status);
 }
 
 char *martlet_table_forget(const char *directory, void *options, uint64_t number) {
@@ -38,9 +40,11 @@ char *martlet_table_forget(const char *directory, void *options, uint64_t number
   if (!status.ok()) return Told(status);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const auto &name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
-  // RocksDB does that only as a command of its tool, which is in the library.
+  // RocksDB does that only as a command of its tool, which is in the library. The options file may
+  // be corrupt, and is not needed.
   const std::vector<std::string> words = {std::string("--db=") + directory,
-                                          "unsafe_remove_sst_file", std::to_string(number)};
+                                          "--try_load_options=false", "unsafe_remove_sst_file",
+                                          std::to_string(number)};
   const std::unique_ptr<rocksdb::LDBCommand> command(
       rocksdb::LDBCommand::InitFromCmdLineArgs(words, all, rocksdb::LDBOptions(), &families));
   if (command == nullptr) return strdup("RocksDB cannot take a table out of its list");
@@ -50,7 +54,7 @@ char *martlet_table_forget(const char *directory, void *options, uint64_t number
 }
 
 struct martlet_table {
-  rocksdb::SstFileReader reader{rocksdb::Options()};
+  rocksdb::SstFileReader reader{ReaderOptions()};
 };
 
 char *martlet_table_open(const char *path, martlet_table_t **table) {

@@ -25,6 +25,8 @@ public import Placement
 //     key "peer-life" 16 bytes  the runs of the node with this identifier, and of this node, that
 //                           were last connected (u64 each, big endian)
 //     key "past-lives"      the latest runs of this node that the directory accounts for (the same)
+//     key "recount" u8      present: blocks of the family with this id were given up, and the next
+//                           start counts its hint accounts or trees anew
 //     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
 //                           cluster: writes are held until it is known whether it was made
 
@@ -50,6 +52,10 @@ public enum NodeFactKey {
     public static let pastLives = Array("past-lives".utf8)
     /// A node's identifier follows.
     public static let peerLives = Array("peer-life".utf8)
+
+    public static func recount(_ family: Family) -> [UInt8] {
+        Array("recount".utf8) + [UInt8(family.rawValue)]
+    }
 
     /// Sorts before all gaps, and is none.
     public static let gaps = Array("gap".utf8)

@@ -1,9 +1,10 @@
-internal import CXXHash
-internal import Essentials
+internal import CRocksDBEvents
 internal import Glibc
+public import Records
 
-/// Neighbouring blocks of one table of objects whose checksums are wrong.
+/// Neighbouring data blocks of one SST file that cannot be read, or its index block.
 public struct DamagedBlocks: Sendable, Equatable {
+    public let family: Family
     /// The table's file, without its directory.
     public let table: String
     /// Their records have keys from `start` on, and before `end`.
@@ -13,30 +14,23 @@ public struct DamagedBlocks: Sendable, Equatable {
     let offset: UInt64
 }
 
-/// Where a block lies whose checksum is wrong, as RocksDB's error tells it.
+/// Where a block lies that cannot be read, as the error tells it.
 ///
 /// A table is of no use to RocksDB as long as one of its blocks is damaged: no compaction gets past
 /// it, so tables pile up above it for ever. Nor can a table be taken out of an open database. But a
-/// block can be replaced, where it lies, by one of the same size that has no records:
-///
-///     zeros  as many as the block had bytes: the last four say that it has no restart points
-///     u8     0, not compressed
-///     u32    (little endian) the lower half of XXH3 of the zeros
-///
-/// That is RocksDB's block-based table format, version 5 with checksums of type 4, which
-/// `RocksDBOptions` asks for. A test holds it against the library. If the write is torn, the block
-/// is as damaged as it was.
+/// block can be replaced, where it lies, by one of the same size that has no entries (blocks.h). A
+/// test holds that against the library. If the write is torn, the block is as damaged as it was.
 struct BlockPlace: Equatable {
-    private static let trailerSize = 5
-
     let table: String
     let offset: UInt64
     let size: Int
 
-    /// Nil for any other error. The text ends: "…, type = 4 in PATH offset N size N".
+    /// Nil for any other error. The text ends: "… in PATH offset N size N".
     init?(error text: String) {
         let words = Array(text.split(separator: " ").suffix(5))
-        guard text.hasPrefix("Corruption: block checksum mismatch"), text.contains(", type = 4 "),
+        let isMismatch =
+            text.hasPrefix("Corruption: block checksum mismatch") && text.contains(", type = 4 ")
+        guard isMismatch || text.hasPrefix("Corruption: unreadable block"),
             words.count == 5, words[1] == "offset", words[3] == "size",
             let name = words[0].split(separator: "/").last, name.hasSuffix(".sst"),
             let offset = UInt64(words[2]), let size = Int(words[4]), size >= 4
@@ -44,19 +38,23 @@ struct BlockPlace: Equatable {
         (table, self.offset, self.size) = (String(name), offset, size)
     }
 
-    var endOffset: UInt64 { offset + UInt64(size + Self.trailerSize) }
+    var endOffset: UInt64 { offset + UInt64(size + martlet_block_trailer_size) }
 
-    /// Puts a block without records here, durably.
+    /// Puts an empty block here, durably. A bad sector may refuse the write, or stay unreadable
+    /// after it: the block then reads as empty until the database is closed.
     func blank(in directory: String) throws(StorageError) {
-        var block = [UInt8](repeating: 0, count: size)
-        let checksum = unsafe XXH3_64bits(block, size)
-        block.append(0)
-        block.appendLittleEndian(UInt32(truncatingIfNeeded: checksum))
+        let count = size + martlet_block_trailer_size
+        var block = [UInt8](repeating: 0, count: count)
+        unsafe martlet_block_make_empty(&block, count)
         let path = directory + "/" + table
+        unsafe martlet_files_mask_block(path, offset, count)
         let file = unsafe open(path, O_WRONLY | O_CLOEXEC)
         defer { if file >= 0 { close(file) } }
-        guard file >= 0, unsafe pwrite(file, block, block.count, off_t(offset)) == block.count,
-            fdatasync(file) == 0
-        else { throw .io(reason: "\(path): \(unsafe String(cString: strerror(errno)))") }
+        let isWritten =
+            unsafe file >= 0 && pwrite(file, block, count, off_t(offset)) == count
+            && fdatasync(file) == 0
+        guard isWritten || errno == EIO else {
+            throw .io(reason: DataDirectory.failure("write", path))
+        }
     }
 }

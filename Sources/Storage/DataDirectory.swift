@@ -123,6 +123,12 @@ enum DataDirectory {
         try syncParent(of: target)
     }
 
+    /// Gives a file a second name. Durable when this returns.
+    static func link(_ path: String, to target: String) throws(StorageError) {
+        guard unsafe Glibc.link(path, target) == 0 else { throw .io(reason: failure("link", path)) }
+        try syncParent(of: target)
+    }
+
     /// A file, or an empty directory; one that is gone already is fine.
     static func remove(_ path: String) throws(StorageError) {
         guard unsafe Glibc.remove(path) == 0 || errno == ENOENT else {

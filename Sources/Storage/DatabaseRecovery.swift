@@ -4,11 +4,12 @@ internal import Records
 
 /// Makes a database that cannot be opened one that can, with what is readable of it.
 ///
-/// Where single tables are damaged or gone, only these go: what other tables have stays, also of
-/// the same keys. Where the manifest, the list of all tables, cannot be read, there is a new
-/// database; the tables of the old one are set aside, and their owner takes their records over,
-/// since a table does not tell which of two records is the newer one. Of the log what is damaged is
-/// passed over.
+/// SST files that are damaged or missing are taken out of the manifest; the others stay. If the
+/// manifest cannot be read, there is a new database. Files that the database no longer lists are
+/// set aside for `TableSalvage`. Damaged parts of the write-ahead log are skipped.
+///
+/// Invariant: a file that was not read completely is never deleted. It ends up in the folder
+/// "lost", which only an operator empties.
 ///
 /// RocksDB's own repair is not used: it puts all tables into level 0, which this build's assertions
 /// refuse, and leaves behind a database that opens, and is empty.
@@ -16,9 +17,8 @@ internal import Records
 /// A sign in the directory says that this is under way. What was lost has consequences for the
 /// node, and until these are stored no other start may take the directory for a sound one.
 struct DatabaseRecovery {
-    /// A file, and a folder for tables: both are gone when all is over.
+    /// A file that is gone when all is over.
     private static let sign = "recovery"
-    private static let folder = "set-aside"
     /// Files of a log that go on in a new database come after all that it has made itself.
     private static let logOffset: UInt64 = 1_000_000
 
@@ -26,7 +26,10 @@ struct DatabaseRecovery {
     private let directory: String
     private var findings: [String] = []
 
-    private var asidePath: String { directory + "/" + Self.folder }
+    private var asidePath: String { Self.asidePath(directory) }
+
+    static func asidePath(_ directory: String) -> String { directory + "/set-aside" }
+    static func lostPath(_ directory: String) -> String { directory + "/lost" }
 
     private init(_ options: StorageOptions) {
         self.options = options
@@ -49,6 +52,7 @@ struct DatabaseRecovery {
         var recovery = DatabaseRecovery(options)
         try recovery.findTables()
         try recovery.returnLogs()
+        try recovery.keepDamagedLog()
         // Writes what the log has as tables.
         try RocksDBHandles.settle(options)
         try mark.note(isInOrder: true)
@@ -57,11 +61,30 @@ struct DatabaseRecovery {
 
     /// All that follows from the loss is stored.
     static func end(_ directory: String) throws(StorageError) {
-        for (name, _) in DataDirectory.files(directory + "/" + folder, suffix: "") {
-            try DataDirectory.remove(directory + "/" + folder + "/" + name)
+        let aside = asidePath(directory)
+        for (name, _) in DataDirectory.files(aside, suffix: ".sst") {
+            try keep(name, of: aside, in: directory)
         }
-        try DataDirectory.remove(directory + "/" + folder)
+        if DataDirectory.exists(aside) { try DataDirectory.removeFolder(aside) }
         try DataDirectory.remove(directory + "/" + sign)
+    }
+
+    /// Moves a file of `folder` to the lost files of `directory`.
+    static func keep(
+        _ name: String, of folder: String, in directory: String
+    ) throws(StorageError) {
+        let target = try freePath(for: name, in: lostPath(directory))
+        try DataDirectory.move(folder + "/" + name, to: target)
+    }
+
+    /// An earlier attempt may have left another file of this name. Creates the folder.
+    private static func freePath(
+        for name: String, in folder: String
+    ) throws(StorageError) -> String {
+        try DataDirectory.create(folder)
+        var name = name
+        while DataDirectory.exists(folder + "/" + name) { name = "again-" + name }
+        return folder + "/" + name
     }
 
     // MARK: Tables
@@ -88,12 +111,12 @@ struct DatabaseRecovery {
         try DataDirectory.write(newest.name + "\n", to: "CURRENT", in: directory)
     }
 
-    /// Takes tables out of the list that cannot be opened. Of the families that a start reads as a
-    /// whole, which are small, each block counts.
+    /// Takes tables out of the list of which any block cannot be read.
     private mutating func checkTables(_ listed: [TableFile]) throws(StorageError) {
         for table in listed {
-            let defect = table.defect(in: directory, isWhole: table.family != .objects)
+            let defect = table.defect(in: directory, isWhole: true)
             guard let defect else { continue }
+            try TableSalvage.forgetProgress(in: directory)
             try table.forget(in: options)
             try setAside(table.name)
             findings.append("table \(table.name): \(defect)")
@@ -109,22 +132,20 @@ struct DatabaseRecovery {
     private func setAside(_ name: String) throws(StorageError) {
         let path = directory + "/" + name
         guard DataDirectory.exists(path) else { return }
-        try DataDirectory.create(asidePath)
-        // An attempt before this one may have left another file of this name.
-        var target = asidePath + "/" + name
-        while DataDirectory.exists(target) { target = asidePath + "/again-" + name }
-        try DataDirectory.move(path, to: target)
+        try DataDirectory.move(path, to: Self.freePath(for: name, in: asidePath))
     }
 
     // MARK: A new database
 
     private func beginAnew() throws(StorageError) {
+        try TableSalvage.forgetProgress(in: directory)
         for (name, _) in DataDirectory.files(directory, suffix: ".sst") { try setAside(name) }
         for file in LogFile.all(in: directory) { try setAside(file.name) }
-        for prefix in ["MANIFEST-", "OPTIONS-"] {
-            for file in DataDirectory.numbered(directory, prefix) {
-                try DataDirectory.remove(directory + "/" + file.name)
-            }
+        for file in DataDirectory.numbered(directory, "MANIFEST-") {
+            try Self.keep(file.name, of: directory, in: directory)
+        }
+        for file in DataDirectory.numbered(directory, "OPTIONS-") {
+            try DataDirectory.remove(directory + "/" + file.name)
         }
         try DataDirectory.remove(directory + "/CURRENT")
         try RocksDBHandles.settle(options)
@@ -139,21 +160,21 @@ struct DatabaseRecovery {
         }
     }
 
-    // MARK: Taking over
-
-    /// Calls `visit` for each record that is readable in a table that was set aside, and
-    /// `tableRead` after each table, which is deleted then.
-    static func readTables(
-        _ directory: String,
-        visit: @escaping (Family, _ key: [UInt8], _ value: [UInt8]) -> Void,
-        tableRead: () throws(StorageError) -> Void
-    ) throws(StorageError) {
-        let aside = directory + "/" + folder
-        for (name, size) in DataDirectory.files(aside, suffix: ".sst") {
-            let table = TableFile(name: name, size: size, family: nil)
-            table.read(in: aside, visit)
-            try tableRead()
-            try DataDirectory.remove(aside + "/" + name)
+    /// Replaying deletes the log's files, including the parts that it could not read.
+    private mutating func keepDamagedLog() throws(StorageError) {
+        let files = LogFile.all(in: directory)
+        do throws(StorageError) {
+            _ = try LogWalk.firstHole(in: directory, files)
+            _ = try RocksDBHandles.oldestLogNeeded(options)
+        } catch {
+            guard error.isDamage else { throw error }
+            for file in files {
+                let target = try Self.freePath(for: file.name, in: Self.lostPath(directory))
+                try DataDirectory.link(file.path(in: directory), to: target)
+            }
+            findings.append(
+                "the write-ahead log, which is kept in \(Self.lostPath(directory)): "
+                    + error.reason)
         }
     }
 }

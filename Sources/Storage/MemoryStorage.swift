@@ -153,6 +153,8 @@ public final class MemoryStorage: StorageEngine {
         _ family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> Bool { true }
 
+    public func rewrite(_ family: Family, from start: [UInt8], to end: [UInt8]) -> Bool { true }
+
     public func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64 { 0 }
 
     public func scan(

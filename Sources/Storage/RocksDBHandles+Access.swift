@@ -5,12 +5,20 @@ extension RocksDBHandles {
     func read(
         _ key: [UInt8], from family: Family, mayBlock: Bool
     ) throws(StorageError) -> ReadResult {
+        unsafe try read(
+            key, from: family, mayBlock ? readFromAll : readFromMemory, mayBlock: mayBlock)
+    }
+
+    @inline(__always)
+    private func read(
+        _ key: [UInt8], from family: Family, _ options: OpaquePointer, mayBlock: Bool
+    ) throws(StorageError) -> ReadResult {
         Self.stopCounting()
         var status: StatusPointer = nil
         // Pinned: the value is copied once, from the block or memtable into the array.
         let slice = unsafe key.withUnsafeBytes { key in
             unsafe rocksdb_get_pinned_cf(
-                database, mayBlock ? readFromAll : readFromMemory, pointer(family),
+                database, options, pointer(family),
                 key.baseAddress?.assumingMemoryBound(to: CChar.self), key.count, &status)
         }
         guard let slice = unsafe slice else {
@@ -26,6 +34,14 @@ extension RocksDBHandles {
             return mayBlock ? .found([]) : .notInMemory
         }
         return .found(unsafe [UInt8](UnsafeRawBufferPointer(start: start, count: count)))
+    }
+
+    /// Whether `value` is the key's current value. Leaves the block cache alone.
+    func holds(_ value: [UInt8], at key: [UInt8], in family: Family) throws(StorageError) -> Bool {
+        let options: OpaquePointer = unsafe rocksdb_readoptions_create()
+        defer { unsafe rocksdb_readoptions_destroy(options) }
+        unsafe rocksdb_readoptions_set_fill_cache(options, 0)
+        return unsafe try read(key, from: family, options, mayBlock: true) == .found(value)
     }
 
     func write(
@@ -117,6 +133,10 @@ extension RocksDBHandles {
                 try set(name, to: String(isWaiting ? usual : none), family)
             }
         }
+    }
+
+    func enableCompactions() throws(StorageError) {
+        for family in Family.allCases { try set("disable_auto_compactions", to: "false", family) }
     }
 
     private func set(

@@ -20,10 +20,10 @@ internal import Records
     let writeAtOnce: OpaquePointer
     private let events: OpaquePointer
 
-    init(_ options: StorageOptions) throws(StorageError) {
+    init(_ options: StorageOptions, compacts: Bool) throws(StorageError) {
         try Self.checkFamilies(options.directory)
         unsafe cache = rocksdb_cache_create_lru(options.blockCacheBytes)
-        let all = unsafe RocksDBOptions(options, cache: cache)
+        let all = unsafe RocksDBOptions(options, cache: cache, compacts: compacts)
         unsafe events = martlet_events_create()
         unsafe martlet_events_survive_damage(events, UnsafeMutableRawPointer(all.database))
         do throws(StorageError) {

@@ -1,15 +1,21 @@
 internal import CRocksDB
+internal import CRocksDBEvents
 internal import Records
 
 /// A walk over a range of one family, over the state of the moment it was made.
 ///
 /// Invariant: `checkStatus` has been called before anybody concludes from `isValid == false` that
 /// the range is at its end: at a corrupt block an iterator just stops.
+///
+/// RocksDB's own status is not enough: in some cases it loses the error and goes on without the
+/// rest of that level. So every step watches the blocks that it reads (files.h).
 @safe struct RocksDBIterator: ~Copyable {
     private let iterator: OpaquePointer
     private let options: OpaquePointer
     /// RocksDB keeps a pointer to the bound's bytes, not a copy.
     private let bound: UnsafeMutableRawBufferPointer
+
+    private var failure: RocksDBStatus?
 
     /// What RocksDB calls `kMemtableTier`: nothing that was flushed.
     private static let memtableTier: CInt = 3
@@ -36,6 +42,7 @@ internal import Records
             unsafe rocksdb_readoptions_set_iterate_upper_bound(
                 options, bound.baseAddress?.assumingMemoryBound(to: CChar.self), bound.count)
         }
+        martlet_watch_begin()
         unsafe iterator = rocksdb_create_iterator_cf(
             handles.database, options, handles.pointer(family))
         unsafe self.options = options
@@ -44,6 +51,7 @@ internal import Records
             unsafe rocksdb_iter_seek(
                 iterator, start.baseAddress?.assumingMemoryBound(to: CChar.self), start.count)
         }
+        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
     }
 
     deinit {
@@ -52,15 +60,19 @@ internal import Records
         unsafe bound.deallocate()
     }
 
-    var isValid: Bool { unsafe rocksdb_iter_valid(iterator) != 0 }
+    var isValid: Bool { unsafe failure == nil && rocksdb_iter_valid(iterator) != 0 }
 
-    func next() { unsafe rocksdb_iter_next(iterator) }
+    mutating func next() {
+        martlet_watch_begin()
+        unsafe rocksdb_iter_next(iterator)
+        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
+    }
 
     /// Throws what made the iterator stop, if it was not the end.
     func checkStatus() throws(StorageError) {
         var status: StatusPointer = nil
         unsafe rocksdb_iter_get_error(iterator, &status)
-        if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
+        if let status = unsafe RocksDBStatus(taking: status) ?? failure { throw status.error }
     }
 
     /// The bytes of the current entry, valid until `next`.

@@ -41,10 +41,15 @@ internal import Records
     private let table: OpaquePointer
 
     /// - Parameter isLenient: to open what is damaged, and to merge nothing of it.
-    init(_ options: StorageOptions, cache: OpaquePointer, isLenient: Bool = false) {
+    /// - Parameter compacts: whether RocksDB starts compactions by itself.
+    init(
+        _ options: StorageOptions, cache: OpaquePointer, isLenient: Bool = false,
+        compacts: Bool = true
+    ) {
         let table = unsafe Self.makeTableOptions(cache: cache)
         unsafe self.table = table
         unsafe database = Self.makeDatabaseOptions(options)
+        unsafe martlet_options_guard_files(UnsafeMutableRawPointer(database), isLenient ? 1 : 0)
         if isLenient {
             unsafe rocksdb_options_set_paranoid_checks(database, 0)
             unsafe rocksdb_options_set_wal_recovery_mode(
@@ -52,7 +57,9 @@ internal import Records
         }
         unsafe families = Family.allCases.map { family in
             let own = unsafe Self.makeFamilyOptions(options, family, table: table)
-            if isLenient { unsafe rocksdb_options_set_disable_auto_compactions(own, 1) }
+            if isLenient || !compacts {
+                unsafe rocksdb_options_set_disable_auto_compactions(own, 1)
+            }
             return unsafe own
         }
     }
@@ -207,7 +214,7 @@ internal import Records
         unsafe rocksdb_block_based_options_set_filter_policy(
             table, rocksdb_filterpolicy_create_bloom_full(10))
         unsafe rocksdb_block_based_options_set_whole_key_filtering(table, 1)
-        // XXH3 (4), the cheapest of the checksums. `BlockPlace` relies on it, and on the format.
+        // XXH3 (4), the cheapest of the checksums. blocks.cc relies on it, and on the format.
         unsafe rocksdb_block_based_options_set_checksum(table, 4)
         unsafe rocksdb_block_based_options_set_block_size(table, 4 << 10)
         unsafe rocksdb_block_based_options_set_format_version(table, 5)

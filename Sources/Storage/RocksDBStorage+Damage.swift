@@ -1,4 +1,5 @@
 internal import CRocksDB
+internal import CRocksDBEvents
 internal import Glibc
 public import Records
 internal import Synchronization
@@ -33,20 +34,22 @@ extension RocksDBStorage {
         checkOpen()
         var found: Set<[UInt8]> = []
         // First: what is flushed meanwhile is in a table by then.
-        let memory = RocksDBIterator(handles, family, from: start, to: end, inMemoryOnly: true)
+        var memory = RocksDBIterator(handles, family, from: start, to: end, inMemoryOnly: true)
         while memory.isValid, found.count < countMax {
             found.insert(memory.key)
             memory.next()
         }
         try memory.checkStatus()
-        try handles.withTables(of: family, from: start, to: end) { name, _, _ in
-            // A compaction's output is the same, and in the list by the next time.
-            guard let table = TableReader(options.directory + name) else { return }
-            var count = 0
-            table.readAll(from: start, to: end) { key, _ in
-                found.insert(key)
-                count += 1
-                return count < countMax
+        try handles.withTables(of: family) { tables in
+            for live in tables where live.overlaps(from: start, to: end) {
+                // Without an index none of its keys can be read.
+                guard let table = TableReader(options.directory + "/" + live.name) else { continue }
+                var count = 0
+                table.readAll(from: start, to: end) { key, _ in
+                    found.insert(key)
+                    count += 1
+                    return count < countMax
+                }
             }
         }
         return Array(found.sorted { $0.lexicographicallyPrecedes($1) }.prefix(countMax))
@@ -71,30 +74,54 @@ extension RocksDBStorage {
         let suspected = suspectedTables.withLock { exchange(&$0, with: []) }
         guard !suspected.isEmpty else { return [] }
         var found: [DamagedBlocks] = []
-        try handles.withTables(of: .objects, from: [], to: nil) { path, first, last in
-            let name = String(path.dropFirst())
-            guard suspected.contains(name), let table = TableReader(options.directory + path) else {
-                return
-            }
-            var from: [UInt8]? = first
-            while var start = from, found.count < countMax {
-                let defect = table.read(from: start) { key, _ in
-                    start = key
-                    return true
+        // Nobody can give back what the meta family has lost: that takes a recovery.
+        for family in Family.allCases where family != .meta {
+            try handles.withTables(of: family) { tables in
+                for table in tables where suspected.contains(table.name) {
+                    found += damagedBlocks(of: table, countMax: countMax - found.count)
                 }
-                guard let defect, let place = BlockPlace(error: defect),
-                    place.endOffset <= table.dataSize
-                else { return }
-                from =
-                    KeyNumber(start).next(upTo: KeyNumber(last)) {
-                        table.defect(at: $0.key) == nil
-                    }?.key
-                found.append(
-                    DamagedBlocks(
-                        table: name, start: start, end: from ?? last + [0], offset: place.offset))
             }
         }
         return found
+    }
+
+    private func damagedBlocks(of live: LiveTable, countMax: Int) -> [DamagedBlocks] {
+        func blocks(_ start: [UInt8], _ end: [UInt8]?, _ place: BlockPlace) -> DamagedBlocks {
+            DamagedBlocks(
+                family: live.family, table: live.name, start: start, end: end ?? live.last + [0],
+                offset: place.offset)
+        }
+        guard countMax > 0 else { return [] }
+        guard let table = TableReader(options.directory + "/" + live.name) else {
+            return damagedIndex(of: live.name).map { [blocks(live.first, nil, $0)] } ?? []
+        }
+        var found: [DamagedBlocks] = []
+        var from: [UInt8]? = live.first
+        while var start = from, found.count < countMax {
+            let defect = table.read(from: start) { key, _ in
+                start = key
+                return true
+            }
+            guard let defect, let place = BlockPlace(error: defect),
+                place.endOffset <= table.dataSize
+            else { break }
+            from =
+                KeyNumber(start).next(upTo: KeyNumber(live.last)) {
+                    table.defect(at: $0.key) == nil
+                }?.key
+            found.append(blocks(start, from, place))
+        }
+        return found
+    }
+
+    /// The file's index block, if that is what keeps it from being opened. With an empty index the
+    /// file has no records.
+    private func damagedIndex(of name: String) -> BlockPlace? {
+        let path = options.directory + "/" + name
+        guard let place = TableReader.defect(ofOpening: path).flatMap({ BlockPlace(error: $0) }),
+            place.offset == BlockFile(path)?.footer?.index.offset
+        else { return nil }
+        return place
     }
 
     public func forgetCachedBlocks() {
@@ -107,7 +134,13 @@ extension RocksDBStorage {
 
     public func giveUp(_ blocks: DamagedBlocks) throws(StorageError) -> Int {
         checkOpen()
-        guard let table = TableReader(options.directory + "/" + blocks.table) else { return 0 }
+        guard let table = TableReader(options.directory + "/" + blocks.table) else {
+            guard let index = damagedIndex(of: blocks.table), index.offset == blocks.offset else {
+                return 0
+            }
+            try index.blank(in: options.directory)
+            return 1
+        }
         // Blocks beside them may have gone bad meanwhile: nobody has given back what these held.
         let behind = table.defect(at: blocks.end).flatMap { BlockPlace(error: $0) }
         var blanked: [BlockPlace] = []
@@ -121,43 +154,19 @@ extension RocksDBStorage {
         }
         return blanked.count
     }
-}
 
-extension RocksDBHandles {
-    /// Calls `body` with the name, the first key and the last of each table that may have keys of
-    /// the range. None is deleted meanwhile.
-    fileprivate func withTables(
-        of family: Family, from start: [UInt8], to end: [UInt8]?,
-        _ body: (_ name: String, _ first: [UInt8], _ last: [UInt8]) -> Void
-    ) throws(StorageError) {
-        var status: StatusPointer = nil
-        unsafe rocksdb_disable_file_deletions(database, &status)
-        if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
-        defer {
-            var status: StatusPointer = nil
-            unsafe rocksdb_enable_file_deletions(database, 0, &status)
-            _ = unsafe RocksDBStatus(taking: status)
+    /// Reads every block of every SST file, and throws at the first one that is damaged.
+    public func verifyTables() throws(StorageError) {
+        checkOpen()
+        var failure: String?
+        for family in Family.allCases where failure == nil {
+            try handles.withTables(of: family) { tables in
+                for table in tables where failure == nil {
+                    failure = TableFile(name: table.name, size: table.size, family: family)
+                        .defect(in: options.directory, isWhole: true)
+                }
+            }
         }
-        guard let files = unsafe rocksdb_livefiles(database) else { return }
-        defer { unsafe rocksdb_livefiles_destroy(files) }
-        func key(
-            _ read: (OpaquePointer, Int32, UnsafeMutablePointer<Int>) -> UnsafePointer<CChar>?,
-            _ index: Int32
-        ) -> [UInt8] {
-            var count = 0
-            let start = unsafe read(files, index, &count)
-            return unsafe [UInt8](UnsafeRawBufferPointer(start: start, count: count))
-        }
-        for index in 0..<(unsafe rocksdb_livefiles_count(files)) {
-            guard let name = unsafe rocksdb_livefiles_name(files, index),
-                let owner = unsafe rocksdb_livefiles_column_family_name(files, index),
-                unsafe String(cString: owner) == family.name
-            else { continue }
-            let first = unsafe key(rocksdb_livefiles_smallestkey, index)
-            let last = unsafe key(rocksdb_livefiles_largestkey, index)
-            let isBehind = end.map { !first.lexicographicallyPrecedes($0) } ?? false
-            guard !isBehind, !last.lexicographicallyPrecedes(start) else { continue }
-            body(unsafe String(cString: name), first, last)
-        }
+        if let failure { throw .corrupt(reason: failure) }
     }
 }

@@ -11,10 +11,22 @@ extension RocksDBStorage {
     public func reclaim(
         _ family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> Bool {
+        try compact(family, from: start, to: end, isForced: false)
+    }
+
+    public func rewrite(
+        _ family: Family, from start: [UInt8], to end: [UInt8]
+    ) throws(StorageError) -> Bool {
+        try compact(family, from: start, to: end, isForced: true)
+    }
+
+    private func compact(
+        _ family: Family, from start: [UInt8], to end: [UInt8], isForced: Bool
+    ) throws(StorageError) -> Bool {
         checkOpen()
         let free = try DataDirectory.freeBytes(options.directory)
         guard free > reclaimBytes else { return false }
-        handles.compact(family, from: start, to: end)
+        handles.compact(family, from: start, to: end, isForced: isForced)
         _ = try checkSpace()
         return true
     }
@@ -53,11 +65,13 @@ extension RocksDBHandles {
 
     /// Waits until the memtables with keys of the range are flushed, and the range is compacted
     /// down to the last level. A failure is a background error, as that of any compaction.
-    func compact(_ family: Family, from start: [UInt8], to end: [UInt8]) {
+    func compact(_ family: Family, from start: [UInt8], to end: [UInt8], isForced: Bool) {
         let options: OpaquePointer = unsafe rocksdb_compactoptions_create()
         defer { unsafe rocksdb_compactoptions_destroy(options) }
         // The others go on beside it, or writes would stall.
         unsafe rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0)
+        // kForceOptimized: files of the last level, except those that this compaction has written.
+        if isForced { unsafe rocksdb_compactoptions_set_bottommost_level_compaction(options, 3) }
         unsafe start.withUnsafeBytes { start in
             unsafe end.withUnsafeBytes { end in
                 unsafe rocksdb_compact_range_cf_opt(

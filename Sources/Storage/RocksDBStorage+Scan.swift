@@ -11,7 +11,7 @@ extension RocksDBStorage {
         checkOpen()
         // RocksDB wants bounds in order.
         if let end, !start.lexicographicallyPrecedes(end) { return .finished }
-        let iterator = RocksDBIterator(handles, family, from: start, to: end)
+        var iterator = RocksDBIterator(handles, family, from: start, to: end)
         var entries = 0
         var bytes = 0
         var goesOn = true

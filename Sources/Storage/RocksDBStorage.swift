@@ -1,4 +1,5 @@
 internal import CRocksDB
+internal import CRocksDBEvents
 internal import Essentials
 public import Records
 internal import Synchronization
@@ -7,8 +8,8 @@ internal import Synchronization
 ///
 /// RocksDB is thread-safe, so there is no lock here. What its Debian build does wrong, and where it
 /// is dealt with: it aborts on a full disk (`SpaceFloor`, `RocksDBOptions`), its default recovery
-/// drops fsynced writes (`RocksDBOptions`), its iterators end early at a corrupt block (`scan`),
-/// and its own verifier passes damaged files (`scrub`).
+/// drops fsynced writes (`RocksDBOptions`), its iterators end early or skip files at a corrupt
+/// block (`RocksDBIterator`), and its own verifier passes damaged files (`scrub`).
 public final class RocksDBStorage: StorageEngine {
     /// Free space is measured again after so many bytes were written: a sixteenth of the least
     /// floor, so that not even a burst between two ticks of the caller's timer passes it.
@@ -73,7 +74,7 @@ public final class RocksDBStorage: StorageEngine {
         for (name, _) in DataDirectory.files(options.directory, suffix: Self.draftSuffix) {
             try DataDirectory.remove(options.directory + "/" + name)
         }
-        handles = try RocksDBHandles(options)
+        handles = try RocksDBHandles(options, compacts: !isRecovered)
         let remembered = try handles.read(DirectoryWitness.key, from: .meta, mayBlock: true)
         if case .found(let bytes) = remembered {
             let stored = DirectoryStamp(decoding: bytes)
@@ -91,6 +92,7 @@ public final class RocksDBStorage: StorageEngine {
     /// Whether the directory holds a database, be it one that has lost files.
     public static func isThere(in directory: String) -> Bool {
         DataDirectory.exists(directory + "/CURRENT") || DataDirectory.holdsDatabase(directory)
+            || DatabaseRecovery.isUnderWay(directory)
     }
 
     /// What may be written where the directory is, or is to be: it is made if need be.
@@ -134,20 +136,22 @@ public final class RocksDBStorage: StorageEngine {
         return (try RocksDBStorage(options, isRecovered: true), losses)
     }
 
-    /// Calls `visit` for each record of tables that no list tells of any more, in no order: some
-    /// may be older than what the database has. After each table `tableRead` stores what came of
-    /// it.
-    public func readSetAside(
-        visit: @escaping (Family, _ key: [UInt8], _ value: [UInt8]) -> Void,
-        tableRead: () throws(StorageError) -> Void
-    ) throws(StorageError) {
-        try DatabaseRecovery.readTables(options.directory, visit: visit, tableRead: tableRead)
+    /// Takes over what the SST files that were set aside hold. Returns what could not be read.
+    ///
+    /// - Parameter resolve: the value that a key is to have, nil for none, given its value in the
+    ///   database. Called family by family, the meta family first.
+    public func salvage(
+        _ resolve: (KeyHistory, _ current: [UInt8]?) throws(StorageError) -> [UInt8]?
+    ) throws(StorageError) -> [String] {
+        invariant(isRecovered, "compactions would drop deletions that the salvage needs")
+        return try TableSalvage.run(self, resolve)
     }
 
     /// All that follows from the loss is stored: the next start finds a sound database.
     public func endRecovery() throws(StorageError) {
         try sync()
         try DatabaseRecovery.end(options.directory)
+        try handles.enableCompactions()
     }
 
     /// RocksDB itself takes a log with a hole for a shorter one.
@@ -165,6 +169,7 @@ public final class RocksDBStorage: StorageEngine {
         let wasClosed = isClosed.exchange(true, ordering: .acquiringAndReleasing)
         guard !wasClosed else { return }
         handles.close()
+        unsafe martlet_files_forget_masks(options.directory)
         mark.release()
     }
 
@@ -178,6 +183,7 @@ public final class RocksDBStorage: StorageEngine {
         let wasClosed = isClosed.exchange(true, ordering: .acquiringAndReleasing)
         guard !wasClosed else { return }
         handles.close()
+        unsafe martlet_files_forget_masks(options.directory)
         try mark.note(isInOrder: true)
         mark.release()
     }

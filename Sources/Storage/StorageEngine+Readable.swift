@@ -38,10 +38,11 @@ extension StorageEngine {
     /// records. Blocks: never on a loop.
     public func hiddenKeys(behind blocks: DamagedBlocks) throws(StorageError) -> [[UInt8]] {
         let countMax = 1024
+        let family = blocks.family
         var from = blocks.start
         while true {
-            let keys = try readableKeys(.objects, from: from, to: blocks.end, countMax: countMax)
-            let hidden = keys.filter { (try? read($0, from: .objects, mayBlock: true)) == nil }
+            let keys = try readableKeys(family, from: from, to: blocks.end, countMax: countMax)
+            let hidden = keys.filter { (try? read($0, from: family, mayBlock: true)) == nil }
             guard hidden.isEmpty, keys.count == countMax else { return hidden }
             from = keys[countMax - 1] + [0]
         }

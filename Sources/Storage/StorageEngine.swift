@@ -79,6 +79,11 @@ public protocol StorageEngine: AnyObject, Sendable {
         _ family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> Bool
 
+    /// Like `reclaim`, and also rewrites files of the last level that nothing overlaps.
+    func rewrite(
+        _ family: Family, from start: [UInt8], to end: [UInt8]
+    ) throws(StorageError) -> Bool
+
     /// What the table files take from `start` up to `end`, about, with all that is deleted there
     /// and not rewritten yet. May read indexes: never on a loop.
     func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64
@@ -99,8 +104,8 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// Ends that; false, and not yet, while merges have not caught up. Blocks.
     func waitForMergesAgain() throws(StorageError) -> Bool
 
-    /// The damaged blocks of those tables of objects in which reads, scans or merges have met any
-    /// since the last call. Reads these tables whole: never on a loop.
+    /// The damaged blocks of those SST files in which reads, scans or compactions have met any
+    /// since the last call, except in the meta family. Reads these tables whole: never on a loop.
     func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks]
 
     /// Empties the cache of blocks, in which a sound copy of one hides that the disk has damaged

@@ -16,6 +16,11 @@ internal import Glibc
         unsafe self.table = table
     }
 
+    /// Why the file cannot be opened; nil if it can.
+    static func defect(ofOpening path: String) -> String? {
+        unsafe RocksDBStatus(taking: martlet_table_check(path, 0))?.text
+    }
+
     deinit { unsafe martlet_table_close(table) }
 
     /// Calls `visit` for the newest record of each key that can be read, ascending, until it

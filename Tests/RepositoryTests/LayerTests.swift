@@ -47,7 +47,7 @@ import Testing
             "CLinux": ["Platform", "Storage"], "CRocksDB": ["Storage"],
             "CRocksDBEvents": ["Storage"], "CUV": ["Platform"],
             "CCrypto": ["Platform"],
-            "CXXHash": ["Hashing", "Storage"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
+            "CXXHash": ["Hashing"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
         ]
         for file in Repository.sources {
             for (module, line) in file.imports where isSystemLibrary(module) {

@@ -25,7 +25,8 @@ import Testing
     }
 
     private func keys(_ storage: MemoryStorage) throws -> [[UInt8]] {
-        let page = try scan.readPage(storage, flushed: flushed, nowMs: 5000) { _ in }
+        let answer = try scan.readPage(storage, flushed: flushed, nowMs: 5000) { _ in }
+        guard case .page(let page) = answer else { throw StorageError.io(reason: "\(answer)") }
         #expect(page.next == nil)
         #expect(!page.isDamaged)
         return page.keys

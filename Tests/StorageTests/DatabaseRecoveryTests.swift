@@ -24,16 +24,8 @@ import Testing
 
     /// Opens what is left, and takes over what lies aside as its owner would.
     private func recover(_ scratch: Scratch) throws -> RocksDBStorage {
-        let (storage, _) = try RocksDBStorage.recover(scratch.options)
+        let storage = try scratch.recover()
         #expect(storage.isRecovered && !storage.isWitnessed)
-        var found: [(Family, [UInt8], [UInt8])] = []
-        try storage.readSetAside(visit: { found.append(($0, $1, $2)) }, tableRead: {})
-        for (family, key, value) in found
-        where try storage.read(key, from: family, mayBlock: true) == .absent {
-            var batch = WriteBatch()
-            batch.put(key, value, in: family)
-            _ = try storage.write(batch, mayStall: true)
-        }
         return storage
     }
 
@@ -89,7 +81,7 @@ import Testing
         if isGone {
             try FileManager.default.removeItem(atPath: table)
         } else {
-            try Damage.truncate(table, by: 1000)
+            try Damage.truncate(table, by: Damage.size(table) / 2)
         }
         let error = try failure { _ = try scratch.open() }
         #expect(error.name == "corrupt")
@@ -110,6 +102,7 @@ import Testing
         let storage = try recover(scratch)
         let left = try storage.countKeys()
         #expect(Self.count - 800..<Self.count ~= left)
+        #expect(scratch.lostFiles.contains { $0.hasSuffix(".log") })
         try storage.endRecovery()
         storage.close()
         try expectSound(scratch, keys: left...left)

@@ -43,7 +43,7 @@ import Testing
             try write(Array(stride(from: 0, to: 16, by: 2)), storage)
             try storage.flush()
         }
-        storage.handles.compact(.objects, from: [0], to: [0xFF])
+        storage.handles.compact(.objects, from: [0], to: [0xFF], isForced: false)
         for partition in stride(from: 1, to: 15, by: 2) {
             try ingest(partition, storage)
             #expect(level0(storage) == 0)

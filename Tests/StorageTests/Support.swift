@@ -1,3 +1,5 @@
+import Causality
+import Engine
 import Essentials
 import Foundation
 import Records
@@ -30,6 +32,16 @@ final class Scratch {
 
     func open() throws -> RocksDBStorage { try RocksDBStorage(options) }
 
+    /// Opens what is left, and salvages what was set aside as a node does.
+    func recover() throws -> RocksDBStorage {
+        let (storage, _) = try RocksDBStorage.recover(options)
+        _ = try storage.salvage { Salvage.resolve($0, current: $1, flushed: .zero) }
+        return storage
+    }
+
+    /// What recoveries have kept for the operator.
+    var lostFiles: [String] { DataDirectory.names(options.directory + "/lost").sorted() }
+
     /// The database's files whose names end so, oldest first.
     func files(_ suffix: String) throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: path + "/db")
@@ -44,6 +56,24 @@ enum Damage {
         let offset = Int(Double(bytes.count) * fraction)
         bytes[offset] ^= 0x10
         try Data(bytes).write(to: URL(fileURLWithPath: file))
+    }
+
+    static func overwrite(_ file: String, at offset: Int, with bytes: [UInt8]) throws {
+        let handle = try FileHandle(forWritingTo: URL(fileURLWithPath: file))
+        try handle.seek(toOffset: UInt64(offset))
+        try handle.write(contentsOf: bytes)
+        try handle.close()
+    }
+
+    /// Block handles that state a size of terabytes.
+    static func garbleFooter(_ file: String) throws {
+        let handle: [UInt8] = [0, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F]
+        try overwrite(file, at: size(file) - 52, with: handle + handle)
+    }
+
+    static func garbleIndex(_ file: String) throws {
+        guard let index = BlockFile(file)?.footer?.index else { throw NothingThrown() }
+        try overwrite(file, at: Int(index.offset), with: [0xFF, 0xFE, 0xFD])
     }
 
     static func truncate(_ file: String, by count: Int) throws {
@@ -104,6 +134,45 @@ extension StorageEngine {
             return true
         }
         return keys
+    }
+
+    func put(_ numbers: Range<Int>, valueSize: Int = 100) throws {
+        _ = try write(Sample.batch(numbers, valueSize: valueSize), mayStall: true)
+    }
+
+    func delete(_ numbers: some Sequence<Int>) throws {
+        var batch = WriteBatch()
+        for number in numbers { batch.delete(Sample.key(number), in: .objects) }
+        _ = try write(batch, mayStall: true)
+    }
+
+    func deleteRange(_ numbers: Range<Int>) throws {
+        var batch = WriteBatch()
+        batch.deleteRange(
+            from: Sample.key(numbers.lowerBound), to: Sample.key(numbers.upperBound), in: .objects)
+        _ = try write(batch, mayStall: true)
+    }
+
+    /// As one SST file.
+    func ingest(_ numbers: Range<Int>) throws {
+        var chunk = PackedRecords()
+        for number in numbers {
+            let (key, value) = (Sample.key(number), Sample.value(number))
+            chunk.append(key: key.span, value: value.span)
+        }
+        try prepareIngest([chunk], into: .objects)()
+    }
+
+    /// The numbers of all keys that can be read.
+    func numbers() throws -> [Int] {
+        var found: [Int] = []
+        _ = try scanReadable(
+            .objects, from: [], to: nil, limits: .unlimited, skipped: { _, _, _ in }
+        ) { key, _ in
+            found.append(Array(key).reduce(0) { $0 << 8 | Int($1) })
+            return true
+        }
+        return found
     }
 
     func countKeys() throws -> Int {

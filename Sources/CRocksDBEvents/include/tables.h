@@ -13,9 +13,8 @@ extern "C" {
 
 // Errors are texts to be freed with `free`; NULL after success.
 
-// Opens the table, and with `is_whole` reads all of it. `family` gets its family's name, cut to
-// `family_size` with the zero at its end.
-char *martlet_table_check(const char *path, int is_whole, char *family, size_t family_size);
+// Opens the table, and with `is_whole` reads all of it.
+char *martlet_table_check(const char *path, int is_whole);
 
 // Takes the table out of the list of those that the database in `directory` consists of. It need
 // not exist. `options` is a rocksdb_options_t.

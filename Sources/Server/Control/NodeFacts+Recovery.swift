@@ -10,9 +10,10 @@ internal import Storage
 // What a node knows of itself where its directory has lost something: see `Recovery`.
 
 extension NodeFacts {
-    /// Reads all that a start reads, one after the other; closes `storage` where that fails.
+    /// Reads every SST file and all facts; closes `storage` where that fails.
     func check(closing storage: RocksDBStorage) throws(StorageError) {
         do throws(StorageError) {
+            try storage.verifyTables()
             _ = try storage.scan(.meta, from: [], to: nil, limits: .unlimited) { _, _ in true }
             _ = try storedID()
             _ = try topology()

@@ -78,8 +78,10 @@ enum RecordReading {
                     family, from: start, to: end, limits: limits, visit: visit)
             } catch {
                 // An object that is left out is missing in the trees that others compare with, and
-                // so is given back. Hints have nobody who would miss them.
-                guard error.isDamage, family == .objects else { throw error }
+                // so is given back. A hint that is corrupt must not hold up the others, nor the
+                // purge of its partition: anti-entropy brings its target what it has missed.
+                let isCorrupt = if case .corrupt = error { true } else { false }
+                guard family == .objects ? error.isDamage : isCorrupt else { throw error }
                 services.noteDamage("records cannot be read", error)
                 records = []
                 ending = try storage.scanReadable(

@@ -6,7 +6,6 @@ internal import Membership
 internal import Placement
 internal import Platform
 internal import RESP
-internal import Records
 internal import Storage
 internal import Synchronization
 
@@ -44,12 +43,11 @@ extension Shard: KeyHost {
         _ scan: KeyScan, flushed: Timestamp, _ services: NodeServices
     ) -> ScanAnswer {
         do throws(StorageError) {
-            let page = try scan.readPage(
+            return try scan.readPage(
                 services.storage, flushed: flushed, nowMs: services.clock.nowMs()
             ) { error in
                 services.noteDamage("a scan passes damage", error)
             }
-            return page.isDamaged ? .unreadable : .page(page)
         } catch {
             services.noteDamage("the keys cannot be scanned", error)
             return .unreadable
@@ -74,31 +72,5 @@ extension Shard: KeyHost {
     func look(at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void) {
         ownRequests.start(
             .exists, on: key, arguments: [Array("EXISTS".utf8), key], consistency, self, done: done)
-    }
-}
-
-extension KeyScan {
-    /// Reads one page. Blocks: never on a loop.
-    ///
-    /// - Parameter flushed: see `PageReader`.
-    func readPage(
-        _ storage: any StorageEngine, flushed: Timestamp, nowMs: UInt64,
-        damaged: (StorageError) -> Void
-    ) throws(StorageError) -> Page {
-        var reader = PageReader(self, flushed: flushed, nowMs: nowMs)
-        _ = try storage.scanReadable(
-            .objects, from: RecordKey.first(at: positions.lowerBound),
-            to: RecordKey.end(of: positions.upperBound), limits: .unlimited,
-            skipped: { _, _, error in
-                reader.noteDamage()
-                damaged(error)
-            }
-        ) { recordKey, record in
-            var (key, bytes): ([UInt8], [UInt8]) = ([], [])
-            key.append(contentsOf: recordKey)
-            bytes.append(contentsOf: record)
-            return reader.add(key, bytes)
-        }
-        return reader.page
     }
 }

@@ -196,7 +196,7 @@ public final class Node {
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
             stampsUsedMs = try facts.stampsUsedMs()
-            hints = try HintReading.accounts(in: storage)
+            hints = try HintReading.accounts(in: storage, topology.partitioning)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
                 scaleMax: treeScaleMax)

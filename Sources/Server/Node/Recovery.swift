@@ -1,3 +1,4 @@
+internal import Causality
 internal import Engine
 internal import Essentials
 internal import Logging
@@ -25,7 +26,7 @@ struct Recovery {
     ) throws(StorageError) -> RocksDBStorage {
         do throws(StorageError) {
             let storage = try RocksDBStorage(options)
-            // The facts are read one by one, and some only later.
+            // Opening reads little: most damage shows only later.
             if isWanted { try NodeFacts(storage: storage).check(closing: storage) }
             return storage
         } catch {
@@ -41,6 +42,7 @@ struct Recovery {
     func begin() throws(StorageError) {
         try takeOverTables()
         try facts.forgetDoubtful()
+        try repeatFlush()
     }
 
     /// Whether the directory says of which cluster this node is, and who there. One that was
@@ -75,34 +77,48 @@ struct Recovery {
                 + "then", [:])
     }
 
-    /// Records of tables that no list tells of any more. Which of two is the newer nobody knows,
-    /// and need not: `Salvage` puts them together.
+    /// Takes over the SST files that the database no longer lists: see `Salvage`.
     private func takeOverTables() throws(StorageError) {
-        var batch = WriteBatch()
-        var failure: StorageError?
-        let (storage, facts) = (storage, facts)
-        func write() throws(StorageError) {
-            try facts.write(batch)
-            batch = WriteBatch()
+        // Known once the meta family is done, which comes first.
+        var flushed: Timestamp?
+        let losses = try storage.salvage { history, current throws(StorageError) in
+            if history.family != .meta, flushed == nil { flushed = lastFlush }
+            return Salvage.resolve(history, current: current, flushed: flushed ?? .zero)
         }
-        try storage.readSetAside { family, key, found in
-            guard failure == nil else { return }
-            do throws(StorageError) {
-                var own: [UInt8]?
-                if case .found(let value) = try storage.read(key, from: family, mayBlock: true) {
-                    own = value
+        for loss in losses { log.error("this is damaged or lost", ["what": .text(loss)]) }
+    }
+
+    /// As far as the directory still knows.
+    private var lastFlush: Timestamp {
+        let stamps = [try? facts.topology()?.flushStamp, try? facts.number(NodeFactKey.flushBegun)]
+        return Timestamp(rawValue: stamps.compactMap { $0 }.max() ?? 0)
+    }
+
+    /// Removes what the last flush covers. A lost file may have held its range deletions, or the
+    /// marks that say it was carried out: without those the start would drop later writes too.
+    private func repeatFlush() throws(StorageError) {
+        let flushed = lastFlush
+        guard flushed > .zero else { return }
+        let limits = ScanLimits(entriesMax: .max, bytesMax: Self.batchBytes)
+        var from: [UInt8]? = []
+        while let start = from {
+            var batch = WriteBatch()
+            let end = try storage.scan(.objects, from: start, to: nil, limits: limits) {
+                key, value in
+                let record = RecordReading.copy(of: value)
+                switch Salvage.unflushed(record, flushed) {
+                case record: break
+                case let rest?: batch.put(RecordReading.copy(of: key), rest, in: .objects)
+                case nil: batch.delete(RecordReading.copy(of: key), in: .objects)
                 }
-                guard let value = Salvage.merge(family, key, own, found), value != own else {
-                    return
-                }
-                batch.put(key, value, in: family)
-                if batch.byteCount > Self.batchBytes { try write() }
-            } catch {
-                failure = error
+                return true
             }
-        } tableRead: { () throws(StorageError) in
-            if let failure { throw failure }
-            try write()
+            if !batch.isEmpty { try facts.write(batch) }
+            if case .more(let next) = end { from = next } else { from = nil }
         }
+        var batch = WriteBatch()
+        let mark = FlushMark(shard: 0, shards: 1, stamp: flushed.rawValue)
+        batch.put(mark.key, mark.value, in: .meta)
+        try facts.write(batch)
     }
 }

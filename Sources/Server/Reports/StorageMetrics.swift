@@ -45,7 +45,7 @@ struct StorageMetrics {
                 Double(services.gaps.load(ordering: .relaxed))),
             .total(
                 "martlet_space_reclaims_total",
-                "Partitions whose files were rewritten because the disk was nearly full.",
+                "Key ranges that were compacted to give back the space of obsolete records.",
                 services.reclaims.load(ordering: .relaxed)),
             .gauge(
                 "martlet_storage_writes_stopped",

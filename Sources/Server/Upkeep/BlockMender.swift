@@ -19,6 +19,9 @@ internal import Storage
 /// Without other replicas it stays so. Nothing of this is stored: after a restart the damage is met
 /// again.
 ///
+/// Blocks of hints and trees are given up at once: anti-entropy makes up for a lost hint, and trees
+/// are in memory. The next start counts hint accounts or trees anew.
+///
 /// Blocks: used by one worker at a time.
 struct BlockMender: Sendable {
     private struct Damage: Sendable {
@@ -74,12 +77,45 @@ struct BlockMender: Sendable {
         if !mended.isEmpty, try !finish(services) { return }
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
-        waiting = try services.storage.findDamagedBlocks(countMax: Self.countMax).map { blocks in
+        let found = try services.storage.findDamagedBlocks(countMax: Self.countMax)
+        let dropped = try Self.drop(found.filter { $0.family != .objects }, from: services.storage)
+        if dropped > 0 {
+            services.log.warn(
+                "dropped corrupt blocks of hints or Merkle trees; anti-entropy makes up for them",
+                ["blocks": .integer(dropped)])
+        }
+        waiting = found.filter { $0.family == .objects }.map { blocks in
             let positions =
                 RecordKey.position(of: blocks.start)...RecordKey.position(of: blocks.end)
             let partitions = partitioning.partitions(of: positions).map(partitioning.positions(of:))
             return Damage(blocks: blocks, partitions: partitions)
         }
+    }
+
+    /// Gives up blocks of hints and trees; returns how many they were.
+    static func drop(
+        _ all: [DamagedBlocks], from storage: any StorageEngine
+    ) throws(StorageError) -> Int {
+        guard !all.isEmpty else { return 0 }
+        let facts = NodeFacts(storage: storage)
+        storage.forgetCachedBlocks()
+        var count = 0
+        for blocks in all {
+            var hidden: [[UInt8]]
+            repeat {
+                var batch = WriteBatch()
+                batch.put(NodeFactKey.recount(blocks.family), [], in: .meta)
+                // The blocks may hold the deletions of hints that were delivered long ago.
+                hidden = try storage.hiddenKeys(behind: blocks)
+                for key in hidden { batch.delete(key, in: blocks.family) }
+                try facts.write(batch)
+            } while !hidden.isEmpty
+            count += try storage.giveUp(blocks)
+        }
+        for blocks in all {
+            _ = try storage.rewrite(blocks.family, from: blocks.start, to: blocks.end)
+        }
+        return count
     }
 
     private static func partitions(of all: [Damage]) -> [ClosedRange<Position>] {
@@ -95,7 +131,7 @@ struct BlockMender: Sendable {
         // name: backups would go on using the damaged copy that they have under this one.
         var tables = Set(waiting.map(\.blocks.table))
         for blocks in mended.map(\.blocks) where tables.insert(blocks.table).inserted {
-            _ = try services.storage.reclaim(.objects, from: blocks.start, to: blocks.end)
+            _ = try services.storage.rewrite(.objects, from: blocks.start, to: blocks.end)
         }
         return true
     }

@@ -8,8 +8,16 @@ internal import Storage
 /// Reads of the hints family.
 enum HintReading {
     /// The accounts of all hints that the storage holds: one a partition and node that has any, so
-    /// a start is not longer for them.
+    /// a start is not longer for them. They are counted anew if the disk has lost some.
     static func accounts(
+        in storage: any StorageEngine, _ partitioning: Partitioning
+    ) throws(StorageError) -> [HintAccountRecord] {
+        let isDue = try storage.read(NodeFactKey.recount(.hints), from: .meta, mayBlock: true)
+        if isDue == .absent, let stored = try? storedAccounts(in: storage) { return stored }
+        return try recount(in: storage, partitioning)
+    }
+
+    private static func storedAccounts(
         in storage: any StorageEngine
     ) throws(StorageError) -> [HintAccountRecord] {
         var found: [HintAccountRecord] = []
@@ -35,10 +43,11 @@ enum HintReading {
 
     /// Makes the accounts anew from the hints that there are: some of either may be lost. How long
     /// the oldest has waited, and what was dropped, is known from the old ones only.
+    @discardableResult
     static func recount(
         in storage: any StorageEngine, _ partitioning: Partitioning
-    ) throws(StorageError) {
-        let known = (try? accounts(in: storage)) ?? []
+    ) throws(StorageError) -> [HintAccountRecord] {
+        let known = (try? storedAccounts(in: storage)) ?? []
         var counted: [[UInt8]: HintRecord.Account] = [:]
         for account in known {
             let age = try? HintRecord.parseAccountValue(account.value, wallMs: 0, ageMsMax: 0)
@@ -66,11 +75,18 @@ enum HintReading {
         var batch = WriteBatch()
         batch.deleteRange(
             from: HintRecord.accountsStart, to: HintRecord.accountsEnd, in: .hints)
-        for (key, account) in counted where account.records > 0 || account.dirtySinceMs > 0 {
-            batch.put(key, HintRecord.value(of: account), in: .hints)
+        batch.delete(NodeFactKey.recount(.hints), in: .meta)
+        var accounts: [HintAccountRecord] = []
+        for (key, account) in counted.sorted(by: { $0.key.lexicographicallyPrecedes($1.key) })
+        where account.records > 0 || account.dirtySinceMs > 0 {
+            guard let (target, partition) = try? HintRecord.parseAccountKey(key) else { continue }
+            let value = HintRecord.value(of: account)
+            batch.put(key, value, in: .hints)
+            accounts.append(HintAccountRecord(target: target, partition: partition, value: value))
         }
         guard try storage.write(batch, mayStall: true) == .written else {
             throw .full(reason: "the disk has no room for the accounts of hints")
         }
+        return accounts
     }
 }

@@ -7,8 +7,8 @@ internal import Records
 internal import Storage
 internal import Synchronization
 
-/// Getting space back: while the disk is nearly full, one partition after the other; and where
-/// partitions have moved away.
+/// Getting space back: while the disk is nearly full, one partition after the other; where
+/// partitions have moved away; and wherever SST files hold much garbage.
 extension Housekeeping {
     /// Between two looks at the disk, and after a round that gained nothing.
     private static let reclaimPauseMs: UInt64 = 1000
@@ -56,6 +56,21 @@ extension Housekeeping {
         guard let next, reclaim(next.positions) else { return }
         let restMs = next.keptBytes * 1000 / UInt64(services.backgroundRate)
         leftoversRestNs.store(SystemClock.monotonicNs() + restMs * 1_000_000, ordering: .relaxed)
+    }
+
+    /// On a worker, about once a second: see `SpaceReclaimer`.
+    func removeGarbage() {
+        guard let storage = services.storage as? RocksDBStorage else { return }
+        do throws(StorageError) {
+            let count = try reclaimer.withLock { reclaimer throws(StorageError) in
+                try reclaimer.step(
+                    storage, nowNs: { SystemClock.monotonicNs() },
+                    bytesPerSecond: { services.backgroundRate })
+            }
+            for _ in 0..<count { services.noteReclaim() }
+        } catch {
+            services.log.error("space cannot be reclaimed", ["reason": .describing(error)])
+        }
     }
 
     /// On a worker. Returns whether there was room for it.

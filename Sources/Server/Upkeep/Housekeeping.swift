@@ -20,17 +20,14 @@ final class Housekeeping: Sendable {
     /// A merge that has failed is tried again within seconds: after this none fails any more.
     private static let mergesWellNs: UInt64 = 60_000_000_000
     private static let leftoversPeriodMs: UInt64 = 1000
+    private static let garbagePeriodMs: UInt64 = 1000
     private static let memoryPeriodMs: UInt64 = 100
-    /// A minute in which hardly anything was written is a good one to write tables in.
-    private static let quietPeriodMs: UInt64 = 60_000
-    private static let quietBytesMax: UInt64 = 256 << 10
-    /// Less is not worth a table.
-    private static let flushBytesMin: UInt64 = 4 << 20
     /// By how much a process grows before it is worth looking for free memory again.
     private static let memoryGrowthBytes = 32 << 20
 
     let services: any UpkeepServices
     let reclaimPlan = Mutex(ReclaimPlan())
+    let reclaimer = Mutex(SpaceReclaimer())
     let leftovers = Mutex(Leftovers())
     /// Until when none of them is rewritten, so that clients notice little.
     let leftoversRestNs = Atomic<UInt64>(0)
@@ -44,8 +41,6 @@ final class Housekeeping: Sendable {
     /// When a merge has last met damage, as long as writes do not wait for merges; else 0.
     private let mergeFailedNs = Atomic<UInt64>(0)
     private let mender = Mutex(BlockMender())
-    /// What memtables held a minute ago.
-    private let memtableBytes = Atomic<UInt64>(0)
     /// What the process held after free memory was given back last.
     private let heldBytes = Atomic<Int>(0)
 
@@ -61,7 +56,7 @@ final class Housekeeping: Sendable {
         every(Self.leftoversPeriodMs, host) { $0.removeLeftovers() }
         every(Self.memoryPeriodMs, host) { $0.checkMemory() }
         every(EpochCeiling.renewMs, host) { $0.renewCeiling() }
-        every(Self.quietPeriodMs, host) { $0.flushWhenQuiet() }
+        every(Self.garbagePeriodMs, host) { $0.removeGarbage() }
         sweep(from: [])
         reclaim(on: host)
         count(CensusStep(host.topology.partitioning))
@@ -117,20 +112,6 @@ final class Housekeeping: Sendable {
         heldBytes.store(ProcessFacts.residentBytes, ordering: .relaxed)
     }
 
-    /// What was deleted takes space in the log, and in older tables, until memtables are full: for
-    /// ever where nobody writes any more.
-    private func flushWhenQuiet() {
-        let bytes = services.storage.statistics.memtableBytes
-        let before = memtableBytes.exchange(bytes, ordering: .relaxed)
-        let isQuiet = bytes >= before && bytes - before <= Self.quietBytesMax
-        guard isQuiet, bytes >= Self.flushBytesMin else { return }
-        do throws(StorageError) {
-            try services.storage.flush()
-        } catch {
-            services.log.error("tables cannot be written", ["reason": .describing(error)])
-        }
-    }
-
     private func checkFailures() {
         checkMerges()
         let failures = services.storage.statistics.backgroundErrors
@@ -148,7 +129,12 @@ final class Housekeeping: Sendable {
         do throws(StorageError) {
             if toldDamaged.exchange(damaged, ordering: .relaxed) < damaged {
                 services.reachability.noteDamage(nowNs: nowNs)
-                if failedNs == 0 { try services.storage.goOnBesideDamage() }
+                if failedNs == 0 {
+                    services.log.error(
+                        "a compaction cannot read an SST file; unless other replicas repair it, "
+                            + "restart this node once with '--recover yes'", [:])
+                    try services.storage.goOnBesideDamage()
+                }
                 mergeFailedNs.store(nowNs, ordering: .relaxed)
             } else if failedNs > 0, failedNs + Self.mergesWellNs < nowNs,
                 try services.storage.waitForMergesAgain()

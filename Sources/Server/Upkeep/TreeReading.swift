@@ -16,13 +16,12 @@ enum TreeReading {
         in storage: any StorageEngine, _ partitioning: Partitioning, loops: Int, scaleMax: Int
     ) throws(StorageError) -> FoundTrees {
         // A disk that has damaged either keeps nothing from starting: trees are counted then.
-        let records = try? read(storage, .trees, from: TreeLog.keysStart, to: TreeLog.keysEnd)
-        let first = try? read(
-            storage, .objects, from: [], to: nil, ScanLimits(entriesMax: 1, bytesMax: .max))
+        let records = try? readLog(storage)
         let (trees, changes) = TreeLog.begin(
             records, partitioning, loops: loops, scaleMax: scaleMax,
-            holdsData: first?.isEmpty != true)
+            holdsData: holdsObjects(storage))
         var batch = WriteBatch()
+        batch.delete(NodeFactKey.recount(.trees), in: .meta)
         for change in changes { batch.append(change) }
         guard try storage.write(batch, mayStall: true) == .written else {
             throw .full(reason: "the disk has no room for the node's own records")
@@ -30,16 +29,31 @@ enum TreeReading {
         return trees
     }
 
-    private static func read(
-        _ storage: any StorageEngine, _ family: Family, from start: [UInt8], to end: [UInt8]?,
-        _ limits: ScanLimits = .unlimited
-    ) throws(StorageError) -> [Record] {
+    /// What is readable of the log, which still tells the purge watermarks. If anything is missing,
+    /// an undecodable record stands for it.
+    private static func readLog(_ storage: any StorageEngine) throws(StorageError) -> [Record] {
         var records: [Record] = []
-        _ = try storage.scan(family, from: start, to: end, limits: limits) { key, value in
+        var isWhole =
+            try storage.read(NodeFactKey.recount(.trees), from: .meta, mayBlock: true) == .absent
+        _ = try storage.scanReadable(
+            .trees, from: TreeLog.keysStart, to: TreeLog.keysEnd, limits: .unlimited,
+            skipped: { _, _, _ in isWhole = false }
+        ) { key, value in
             records.append(
                 Record(key: RecordReading.copy(of: key), value: RecordReading.copy(of: value)))
             return true
         }
-        return records
+        return isWhole ? records : records + [TreeLog.loss]
+    }
+
+    /// True also if that is unknown.
+    private static func holdsObjects(_ storage: any StorageEngine) -> Bool {
+        var isFound = false
+        let limits = ScanLimits(entriesMax: 1, bytesMax: .max)
+        let end = try? storage.scan(.objects, from: [], to: nil, limits: limits) { _, _ in
+            isFound = true
+            return false
+        }
+        return isFound || end == nil
     }
 }

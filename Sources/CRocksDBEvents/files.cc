@@ -1,0 +1,242 @@
+#include "files.h"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <memory>
+#include <mutex>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+
+#include <rocksdb/file_system.h>
+#include <rocksdb/options.h>
+
+#include "blocks.h"
+#include "files.hh"
+
+namespace {
+
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
+using rocksdb::Slice;
+
+struct Watch {
+  bool is_on = false;
+  char *failure = nullptr;
+};
+
+thread_local Watch watch;
+
+IOStatus Noted(IOStatus status) {
+  if (watch.is_on && !status.ok() && watch.failure == nullptr) {
+    watch.failure = strdup(status.ToString().c_str());
+  }
+  return status;
+}
+
+// The blocks that read as empty where the disk fails to read them.
+class Masks {
+ public:
+  void Add(const std::string &path, uint64_t offset, size_t size) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    blocks_.emplace(path, offset, size);
+  }
+
+  bool Contains(const std::string &path, uint64_t offset, size_t size) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    return blocks_.count({path, offset, size}) > 0;
+  }
+
+  void RemovePrefix(const std::string &prefix) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    auto at = blocks_.lower_bound({prefix, 0, 0});
+    while (at != blocks_.end() && Slice(std::get<0>(*at)).starts_with(prefix)) {
+      at = blocks_.erase(at);
+    }
+  }
+
+ private:
+  std::mutex mutex_;
+  std::set<std::tuple<std::string, uint64_t, size_t>> blocks_;
+};
+
+// Never freed, like the environments: RocksDB's threads may read while the process exits.
+Masks &masks = *new Masks;
+
+// RocksDB joins directory and name with a slash, whether or not the directory ends in one.
+std::string Normalized(std::string path) {
+  const auto are_slashes = [](char one, char other) { return one == '/' && other == '/'; };
+  path.erase(std::unique(path.begin(), path.end(), are_slashes), path.end());
+  return path;
+}
+
+class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
+ public:
+  GuardedTable(std::unique_ptr<FSRandomAccessFile> file, const std::string &path, uint64_t size)
+      : FSRandomAccessFileOwnerWrapper(std::move(file)), path_(Normalized(path)), size_(size) {}
+
+  IOStatus Read(uint64_t offset, size_t size, const IOOptions &options, Slice *result,
+                char *scratch, IODebugContext *context) const override {
+    IOStatus status = target()->Read(offset, size, options, result, scratch, context);
+    // A device may fail once, for instance while a path fails over.
+    if (!status.ok()) status = target()->Read(offset, size, options, result, scratch, context);
+    if (!status.ok()) {
+      if (!masks.Contains(path_, offset, size)) {
+        return Noted(BlockError(status.ToString(), offset, size));
+      }
+      martlet_block_make_empty(scratch, size);
+      *result = Slice(scratch, size);
+    } else if (size == martlet_footer_size && offset + size >= size_) {
+      martlet_block_handle_t metaindex, index;
+      if (result->size() != size ||
+          !martlet_footer_decode(result->data(), offset, &metaindex, &index)) {
+        return Noted(IOStatus::Corruption("invalid footer in " + path_));
+      }
+    } else if (watch.is_on && !martlet_block_is_sound(result->data(), result->size())) {
+      // RocksDB finds the mismatch itself, and tolerates it in a filter.
+      Noted(BlockError("checksum mismatch", offset, size)).PermitUncheckedError();
+    }
+    return IOStatus::OK();
+  }
+
+  // Where this is not supported RocksDB reads ahead itself, and a read would not be one block.
+  IOStatus Prefetch(uint64_t offset, size_t size, const IOOptions &options,
+                    IODebugContext *context) override {
+    target()->Prefetch(offset, size, options, context).PermitUncheckedError();
+    return IOStatus::OK();
+  }
+
+ private:
+  // Ends like RocksDB's own message, which `BlockPlace` parses.
+  IOStatus BlockError(const std::string &cause, uint64_t offset, size_t size) const {
+    const size_t contents = size - std::min<size_t>(size, martlet_block_trailer_size);
+    return IOStatus::Corruption("unreadable block (" + cause + ") in " + path_ + " offset " +
+                                std::to_string(offset) + " size " + std::to_string(contents));
+  }
+
+  const std::string path_;
+  const uint64_t size_;
+};
+
+class LenientLog final : public rocksdb::FSSequentialFile {
+ public:
+  LenientLog(std::unique_ptr<rocksdb::FSRandomAccessFile> file, uint64_t size)
+      : file_(std::move(file)), size_(size) {}
+
+  IOStatus Read(size_t size, const IOOptions &options, Slice *result, char *scratch,
+                IODebugContext *) override {
+    size = std::min<uint64_t>(size, size_ - offset_);
+    for (size_t done = 0; done < size; done += kPage) {
+      const size_t count = std::min(kPage, size - done);
+      Slice page;
+      const IOStatus status =
+          file_->Read(offset_ + done, count, options, &page, scratch + done, nullptr);
+      if (!status.ok() || page.size() != count) memset(scratch + done, 0, count);
+    }
+    offset_ += size;
+    *result = Slice(scratch, size);
+    return IOStatus::OK();
+  }
+
+  IOStatus Skip(uint64_t size) override {
+    offset_ += std::min(size, size_ - offset_);
+    return IOStatus::OK();
+  }
+
+ private:
+  static constexpr size_t kPage = 4096;
+
+  const std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
+  const uint64_t size_;
+  uint64_t offset_ = 0;
+};
+
+class GuardedFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit GuardedFiles(bool is_lenient)
+      : FileSystemWrapper(rocksdb::FileSystem::Default()), is_lenient_(is_lenient) {}
+
+  const char *Name() const override { return "martlet.GuardedFiles"; }
+
+  IOStatus NewRandomAccessFile(const std::string &path, const rocksdb::FileOptions &options,
+                               std::unique_ptr<rocksdb::FSRandomAccessFile> *file,
+                               IODebugContext *context) override {
+    if (!Slice(path).ends_with(".sst")) {
+      return target()->NewRandomAccessFile(path, options, file, context);
+    }
+    uint64_t size = 0;
+    const IOStatus status = Open(path, options, file, &size);
+    if (status.ok()) *file = std::make_unique<GuardedTable>(std::move(*file), path, size);
+    // Other errors, such as a lack of descriptors, say nothing about the file.
+    const bool is_lost = !status.ok() && (status.IsPathNotFound() ||
+                                          Slice(status.ToString()).ends_with(strerror(EIO)));
+    return Noted(is_lost ? IOStatus::Corruption(status.ToString()) : status);
+  }
+
+  IOStatus NewSequentialFile(const std::string &path, const rocksdb::FileOptions &options,
+                             std::unique_ptr<rocksdb::FSSequentialFile> *file,
+                             IODebugContext *context) override {
+    if (!is_lenient_ || !Slice(path).ends_with(".log")) {
+      return target()->NewSequentialFile(path, options, file, context);
+    }
+    std::unique_ptr<rocksdb::FSRandomAccessFile> opened;
+    uint64_t size = 0;
+    const IOStatus status = Open(path, options, &opened, &size);
+    if (status.ok()) *file = std::make_unique<LenientLog>(std::move(opened), size);
+    return status;
+  }
+
+  IOStatus DeleteFile(const std::string &path, const IOOptions &options,
+                      IODebugContext *context) override {
+    masks.RemovePrefix(Normalized(path));
+    return target()->DeleteFile(path, options, context);
+  }
+
+ private:
+  IOStatus Open(const std::string &path, const rocksdb::FileOptions &options,
+                std::unique_ptr<rocksdb::FSRandomAccessFile> *file, uint64_t *size) {
+    const IOStatus status = target()->NewRandomAccessFile(path, options, file, nullptr);
+    return status.ok() ? target()->GetFileSize(path, options.io_options, size, nullptr) : status;
+  }
+
+  const bool is_lenient_;
+};
+
+rocksdb::Env *MakeEnv(bool is_lenient) {
+  return rocksdb::NewCompositeEnv(std::make_shared<GuardedFiles>(is_lenient)).release();
+}
+
+rocksdb::Env *LenientEnv() {
+  static rocksdb::Env *const env = MakeEnv(true);
+  return env;
+}
+
+}  // namespace
+
+rocksdb::Env *martlet::GuardedEnv() {
+  static rocksdb::Env *const env = MakeEnv(false);
+  return env;
+}
+
+void martlet_options_guard_files(void *options, int is_lenient) {
+  // `rocksdb_options_t` is a struct of one member, the options (db/c.cc).
+  static_cast<rocksdb::Options *>(options)->env = is_lenient ? LenientEnv() : martlet::GuardedEnv();
+}
+
+void martlet_watch_begin(void) { watch.is_on = true; }
+
+char *martlet_watch_end(void) {
+  watch.is_on = false;
+  return std::exchange(watch.failure, nullptr);
+}
+
+void martlet_files_mask_block(const char *path, uint64_t offset, size_t size) {
+  masks.Add(Normalized(path), offset, size);
+}
+
+void martlet_files_forget_masks(const char *directory) {
+  masks.RemovePrefix(Normalized(std::string(directory) + "/"));
+}

@@ -1,0 +1,38 @@
+// A file system for RocksDB that makes failures to read SST files visible and survivable:
+//
+// - A read error or a missing file is reported as corruption of that block or file. RocksDB treats
+//   an I/O error in a compaction as fatal for the whole database.
+// - The footer is validated. It has no checksum, and RocksDB allocates whatever size it states.
+// - A thread can watch its own reads. RocksDB 7.8 iterators lose the error of a block in some cases
+//   (stepping into the next file of a level, skipping a deleted range) and go on without that level.
+
+#ifndef MARTLET_ROCKSDB_FILES_H
+#define MARTLET_ROCKSDB_FILES_H
+
+#include <stddef.h>
+#include <stdint.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+// `options` is a rocksdb_options_t. With `is_lenient`, unreadable sectors of the write-ahead log
+// read as zeros, so that recovery continues behind them.
+void martlet_options_guard_files(void *options, int is_lenient);
+
+// Until `martlet_watch_end`, checks each block that this thread reads from an SST file.
+void martlet_watch_begin(void);
+
+// The first failure since `martlet_watch_begin`, to be freed with `free`; NULL if there was none.
+char *martlet_watch_end(void);
+
+// From now on, if the disk fails to read this block (`size` includes its trailer), an empty block
+// is returned instead. Ends when the file is deleted or its directory is forgotten.
+void martlet_files_mask_block(const char *path, uint64_t offset, size_t size);
+void martlet_files_forget_masks(const char *directory);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

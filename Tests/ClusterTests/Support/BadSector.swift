@@ -1,0 +1,48 @@
+import Foundation
+
+/// A sector of one file that answers every read with EIO, also after it was written.
+final class BadSector {
+    private static let source = """
+        #define _GNU_SOURCE
+        #include <errno.h>
+        #include <stdio.h>
+        #include <stdlib.h>
+        #include <string.h>
+        #include <sys/syscall.h>
+        #include <unistd.h>
+
+        ssize_t pread(int file, void *bytes, size_t count, off_t offset) {
+            const off_t bad = atol(getenv("BAD_OFFSET"));
+            if (offset < bad + 512 && bad < offset + (off_t)count) {
+                char link[64], path[4096] = {0};
+                snprintf(link, sizeof link, "/proc/self/fd/%d", file);
+                if (readlink(link, path, sizeof path - 1) > 0 && strstr(path, getenv("BAD_FILE"))) {
+                    errno = EIO;
+                    return -1;
+                }
+            }
+            return syscall(SYS_pread64, file, bytes, count, offset);
+        }
+
+        ssize_t pread64(int file, void *bytes, size_t count, off_t offset) {
+            return pread(file, bytes, count, offset);
+        }
+        """
+
+    static var isAvailable: Bool { Run.find("cc") != nil }
+
+    private let folder: TemporaryFolder
+
+    /// In the middle of the file, from the node's next start on.
+    init(in file: URL, of node: Server) throws {
+        folder = try TemporaryFolder()
+        let (code, library) = (folder.path("sector.c"), folder.path("sector.so"))
+        try Self.source.write(toFile: code, atomically: false, encoding: .utf8)
+        let run = try Run("cc", ["-shared", "-fPIC", "-o", library, code])
+        guard run.isSuccess else { throw Failure("cc: \(run.errors)") }
+        node.place.launcher = [
+            "/usr/bin/env", "LD_PRELOAD=\(library)", "BAD_FILE=\(file.lastPathComponent)",
+            "BAD_OFFSET=\(try Data(contentsOf: file).count / 1024 * 512)",
+        ]
+    }
+}
