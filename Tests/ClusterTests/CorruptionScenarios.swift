@@ -247,6 +247,39 @@ extension ClusterScenarios.CorruptionScenarios {
         }
     }
 
+    @Test func `a corrupt block of trees is dropped while the node serves`() throws {
+        let node = try Server.alone(Self.settings)
+        try fill(node)
+        try node.restart()
+        try node.stop()
+        let trees = try #require(try tables(of: node, naming: "trees").last)
+        try change(trees) { $0[10] ^= 0x10 }
+        // Each start writes one more file, and four are compacted.
+        for _ in 0..<3 { try node.restart() }
+        try wait(for: "the file to go", within: .seconds(120), every: 100_000) {
+            !FileManager.default.fileExists(atPath: trees.path)
+        }
+        try node.restart()
+        try waitUntilReady(node)
+        #expect(try intactKeys(at: node) == Set(Self.keys))
+    }
+
+    @Test func `a corrupt block of facts is refused with advice, and costs no key`() throws {
+        let cluster = try Cluster.voting(3, Self.settings)
+        let node = cluster[2]
+        try fill(cluster[0])
+        try node.restart()
+        try node.stop()
+        try change(try #require(try tables(of: node, naming: "meta").last)) { $0[10] ^= 0x10 }
+        try node.launch()
+        #expect(try node.process?.wait() == .exited(1))
+        #expect(node.log.contains("--recover yes"))
+        node.settings["recover"] = "yes"
+        try node.start()
+        try waitUntilReady(node)
+        #expect(try intactKeys(at: node) == Set(Self.keys))
+    }
+
     @Test func `a flush gives its disk space back by itself`() throws {
         let node = try Server.alone(Self.settings)
         try fill(node)
