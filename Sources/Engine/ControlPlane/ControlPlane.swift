@@ -11,8 +11,9 @@ public import Membership
 ///
 /// Ordering contract: effects are carried out in order, and those after a `persist` only once it is
 /// durable. Those that wait for the topology (`waitsForTopology`) wait for each other besides:
-/// after a `rollBack`, `store` or `promise` until it is durable, after an `adopt` until every shard serves by
-/// it. The others pass them, so that a leader is heard while its shards drop what was flushed.
+/// after a `rollBack`, `store` or `promise` until it is durable, after an `adopt` until every shard
+/// serves by it. The others pass them, so that a leader is heard while its shards drop what was
+/// flushed.
 ///
 /// Confined to the node's control loop.
 public struct ControlPlane: Sendable {

@@ -1,7 +1,6 @@
 public import Essentials
 public import Membership
 package import Objects
-public import Placement
 public import Records
 
 /// What the server asks of a data plane between events, and admins to see of it.
@@ -78,17 +77,8 @@ extension DataPlane {
             coordinator: intake.coordinator, scope: scope)
     }
 
-    /// Partitions that this node does not serve because they are unverified: see `Gaps`. Mutating,
-    /// so that the data plane is not copied.
+    /// Partitions that this node does not serve because they are unverified: see `Gaps`.
     public mutating func readGapCount() -> Int { scope.routing.gaps.unservedCount }
-
-    /// Whether the partition is not served because it is unverified.
-    public func withholds(_ partition: PartitionID) -> Bool {
-        scope.routing.gaps.withholds(partition)
-    }
-
-    /// Whether the directory is unverified, and serves as the only member that it knows of.
-    public var isAssumedAlone: Bool { scope.routing.gaps.currency == .assumedAlone }
 
     /// Whether stores wait for `closeBatch`.
     public var hasOpenBatch: Bool { scope.batches.hasStores }

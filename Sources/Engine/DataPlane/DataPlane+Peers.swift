@@ -130,14 +130,8 @@ extension DataPlane {
             }
             return keeper.carryOut(.check(link, id: id, fingerprint: fingerprint), key, &scope)
         }
-        // Whose copy is damaged gets from this one what there is, or each would wait for the other.
-        if replicas.hasGap, case .check = event {
-            let kind = QuestionKind(of: id)
-            // What is missing here was not purged. And a rescue must not take this copy for lost.
-            if kind == nil || kind == .past || healer.exchanges.mayBePast(replicas.partition) {
-                return scope.refuse(
-                    id, kind == .rescue || kind == .past ? .late : .unreadable, link)
-            }
+        if replicas.hasGap, event.isCheck, let refusal = healer.refusal(ofCheck: id, replicas) {
+            return scope.refuse(id, refusal, link)
         }
         guard let slot = intake.coordinator.objects.find(key, &scope) else {
             guard patienceMs > 0 else { return scope.dropLate(id, link) }

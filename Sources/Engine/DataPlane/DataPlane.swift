@@ -145,8 +145,7 @@ public struct DataPlane: Sendable {
         healer.tick(keeper, &intake.coordinator, &scope)
         intake.goOnWithHeavyWork(&keeper, &scope)
         inquiries.tick(&scope)
-        let isConfirmed = intake.standing.isConfirmed && scope.routing.gaps.currency == .current
-        mover.tick(isConfirmed: isConfirmed, &intake.coordinator.objects, &scope)
+        mover.tick(isConfirmed: intake.standing.isConfirmed, &intake.coordinator.objects, &scope)
         while let rescue = rescues.popDue(&scope) { finish(rescue) }
     }
 

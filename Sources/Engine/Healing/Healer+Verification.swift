@@ -135,6 +135,20 @@ extension Healer {
         closeReleasedGaps(&scope)
     }
 
+    /// Why a partition with a gap does not answer a check; nil if it does.
+    func refusal(ofCheck id: UInt64, _ replicas: ReplicaSet) -> PeerMessage.Refusal? {
+        let mayBePast = exchanges.mayBePast(replicas.partition)
+        return switch QuestionKind(of: id) {
+        case nil: .unreadable
+        // What is missing here was not purged.
+        case .past: .late
+        // A replica with a damaged copy gets what there is, or each would wait for the other. Until
+        // then it must not take this copy for lost.
+        case .rescue: mayBePast ? .late : nil
+        case .some: mayBePast ? .unreadable : nil
+        }
+    }
+
     /// Refuses a request that would exchange data with a replica whose watermark is not known yet.
     /// Returns false for all others.
     func refuses(

@@ -57,6 +57,17 @@ public struct HealingStatus {
         healer.isWhole(partition, sinceNs: sinceNs, coordinator.objects.trees, scope)
     }
 
+    /// Whether the partition is not served because it is unverified.
+    public func withholds(_ partition: PartitionID) -> Bool {
+        scope.routing.gaps.withholds(partition)
+    }
+
+    /// Whether the directory is unverified, and serves as the only member that it knows of.
+    public var isAssumedAlone: Bool { scope.routing.gaps.currency == .assumedAlone }
+
+    /// See `ShardCounters.undecidedKeys`.
+    public var undecidedKeys: UInt64 { scope.counters.undecidedKeys }
+
     // MARK: What only the simulator asks
 
     package func hasGap(at position: Position) -> Bool {

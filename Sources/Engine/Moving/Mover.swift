@@ -26,7 +26,7 @@ struct Mover: Sendable {
     mutating func tick(isConfirmed: Bool, _ objects: inout ObjectStore, _ scope: inout Scope) {
         objects.sweepMemory(scope)
         source.tick(&scope)
-        guard isConfirmed else { return }
+        guard isConfirmed, scope.routing.gaps.currency == .current else { return }
         objects.leaveOthers(&scope)
         seeds.tick(&objects, &scope)
         shedding.tick(&objects, &scope)

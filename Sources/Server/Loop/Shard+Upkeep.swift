@@ -13,8 +13,9 @@ extension Shard: UpkeepHost {
 
     /// Of those that the node speaks for: what DBSIZE and INFO add up over the members.
     var ledKeyCount: KeyCount {
+        let healing = dataPlane.healing
         let led = topology.partitioning.all.filter {
-            owns($0) && keyReader.leads($0) && !dataPlane.withholds($0)
+            owns($0) && keyReader.leads($0) && !healing.withholds($0)
         }
         return vnodes.count(led, nowMs: services.clock.nowMs())
     }

@@ -68,7 +68,7 @@ final class Shard {
     private var wakeTimer: Timer?
     private var wakeNs = UInt64.max
     private var damagedRecords: UInt64 = 0
-    var verification = VerificationWatch()
+    private var verification: VerificationWatch
     private var topologyWaiters: [(batch: UInt64, done: () -> Void)] = []
 
     init(
@@ -85,6 +85,7 @@ final class Shard {
         rules = configuration.rules(topology)
         dataPlane = DataPlane(settings: settings, topology: topology)
         isCommittingAlways = settings.acknowledgesDurable
+        verification = VerificationWatch(services, node: number, isFirst: index == 0)
         loop.passEnded = { [unowned self] in endPass() }
         configure(configuration)
         apply(.hintsFound(hints))
@@ -179,7 +180,7 @@ final class Shard {
         return dataPlane.isSettledReplica(of: key)
     }
 
-    func readGapCount() -> Int { dataPlane.readGapCount() }
+    func noteGaps() { verification.note(gaps: dataPlane.readGapCount()) }
 
     var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
 
@@ -555,7 +556,7 @@ final class Shard {
         peers.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
-        reportVerification()
+        verification.report(dataPlane.healing)
         apply(.epochCeilingRaised(services.epochCeiling.currentMs))
         noteReachability()
     }

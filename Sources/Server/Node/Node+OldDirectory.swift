@@ -16,8 +16,8 @@ extension Node {
 
     /// Refuses to start a copy at another address while the original runs.
     ///
-    /// Members refuse a copy when it connects, but copies of several members would accept each other
-    /// and form a second cluster with the same identity. So the stored addresses are asked first.
+    /// Members refuse a copy when it connects, but copies of several members would accept each
+    /// other and form a second cluster with the same identity. So the stored addresses are asked.
     static func refuseCopy(
         _ past: Past, _ topology: Topology, _ description: MemberDescription,
         _ configuration: Configuration

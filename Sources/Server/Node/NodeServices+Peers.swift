@@ -99,7 +99,13 @@ extension NodeServices: PeerServices {
         log.warn(
             "the data directory is an earlier state of this node; its partitions are not served "
                 + "until they have been compared with the other replicas", [:])
-        for mailbox in mailboxes { mailbox.send(.call { $0.shard?.noteRollback() }) }
+        for mailbox in mailboxes {
+            mailbox.send(
+                .call {
+                    $0.shard?.apply(.rolledBack)
+                    $0.shard?.noteGaps()
+                })
+        }
     }
 
     // MARK: To the loops

@@ -9,8 +9,8 @@ internal import Records
 /// that has since moved partitions, overwritten and deleted keys, and purged their tombstones.
 ///
 /// These faults take tens of seconds to unfold, longer than the first part lasts. The drill writes
-/// one key at a time, so it knows what each must hold, and checks that itself: a quorum read returns
-/// that or an error, and in the end a read of all replicas returns it.
+/// one key at a time, so it knows what each must hold, and checks that itself: a quorum read
+/// returns that or an error, and in the end a read of all replicas returns it.
 final class RestoreDrill {
     private static let ownKeys = 8
     private static let roundsMax = 2

@@ -1,0 +1,66 @@
+internal import Engine
+internal import Essentials
+internal import Logging
+internal import Synchronization
+
+/// Publishes how many of a shard's partitions are unverified, and logs what they are waiting for.
+///
+/// Confined to its shard's loop.
+struct VerificationWatch {
+    /// How often the log repeats a warning.
+    private static let waitingSeconds = 30
+    private static let aloneSeconds = 3600
+
+    private let services: NodeServices
+    private let node: NodeNumber
+    /// Only one shard logs what concerns the whole node.
+    private let isFirst: Bool
+    private var gapCount = 0
+    private var undecidedKeys: UInt64 = 0
+    private var secondsWaiting = 0
+    private var secondsAlone = 0
+
+    init(_ services: NodeServices, node: NodeNumber, isFirst: Bool) {
+        self.services = services
+        self.node = node
+        self.isFirst = isFirst
+    }
+
+    /// Called every tick: sessions and scans on other loops go by the total.
+    mutating func note(gaps count: Int) {
+        guard count != gapCount else { return }
+        services.gaps.wrappingAdd(count - gapCount, ordering: .relaxed)
+        gapCount = count
+    }
+
+    /// Called once a second.
+    mutating func report(_ status: HealingStatus) {
+        if isFirst, status.isAssumedAlone {
+            if secondsAlone % Self.aloneSeconds == 0 { logAlone() }
+            secondsAlone += 1
+        }
+        let gaps = services.gaps.load(ordering: .relaxed)
+        if isFirst, gaps == 0, secondsWaiting > 0, !status.isAssumedAlone {
+            services.log.info("all partitions are verified", [:])
+        }
+        secondsWaiting = gaps > 0 ? secondsWaiting + 1 : 0
+        guard secondsWaiting % Self.waitingSeconds == 5 else { return }
+        if isFirst {
+            let reason = Readiness.unverified(gaps, services.reachability.current, as: node)
+            services.log.warn("the data is not verified yet", ["reason": .text(reason)])
+        }
+        guard status.undecidedKeys > undecidedKeys else { return }
+        undecidedKeys = status.undecidedKeys
+        services.log.error(
+            "cannot tell whether some keys of this directory were deleted: the other replicas "
+                + "cannot read them. Repair or restore one of those, or discard this node's copy "
+                + "by starting it with an empty data-dir and '--recover yes'", [:])
+    }
+
+    private func logAlone() {
+        services.log.warn(
+            "this directory was restored or copied and knows no other member. It serves, but "
+                + "purges no tombstones in case the cluster has grown since. If this is the only "
+                + "node, start it once with '--found yes'", [:])
+    }
+}
