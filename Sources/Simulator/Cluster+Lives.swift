@@ -137,11 +137,7 @@ extension Cluster {
     }
 
     /// A stopped node's directory is empty when it comes back as the member that it was.
-    func wipe(_ index: Int) {
-        var empty = Disk()
-        empty.facts.topology = self[index].disk.facts.topology
-        putBack(index, to: empty)
-    }
+    func wipe(_ index: Int) { putBack(index, to: self[index].disk.wiped) }
 
     /// One step of a process's work is about to be made; false if the process has ended instead.
     func step(_ index: Int) -> Bool {

@@ -90,6 +90,13 @@ struct Disk {
 
     var keys: [ObjectKey] { records.keys }
 
+    /// An empty disk, on which the node has been told again which member it is.
+    var wiped: Disk {
+        var empty = Disk()
+        empty.facts.topology = facts.topology
+        return empty
+    }
+
     var hasTombstones: Bool {
         written[.objects].contains { Object.mark(of: Record(key: $0, value: $1)).isTombstone }
     }
