@@ -18,7 +18,8 @@ extension Setting {
             not in a directory that exists and is empty, whose content may have been lost, and stops
             serving when members of another cluster know its address as one of theirs. With yes it
             does, and serves: for one start, not for the configuration file, where it would found a
-            second cluster once the directory is lost.
+            second cluster once the directory is lost. It also confirms that a restored directory
+            that names no other member is the whole cluster, which then purges tombstones again.
             """),
         Setting(
             .cluster, "recover", \.recovery, RecoveryType(), default: "no",

@@ -23,6 +23,7 @@ import Testing
         let storage = try scratch.open()
         try storage.put("a", "1")
         try storage.put("fact", "2", in: .meta)
+        try storage.renewWitness()
         _ = try makeBackup("first", of: storage, in: path)
         try storage.put("a", "3")
         _ = try makeBackup("second", of: storage, in: path)

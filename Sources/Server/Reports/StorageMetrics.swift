@@ -41,7 +41,7 @@ struct StorageMetrics {
                 services.reachability.current.damageNs == nil ? 0 : 1),
             .gauge(
                 "martlet_partition_gaps",
-                "Partitions of which data was lost that other replicas have not given back yet.",
+                "Partitions that this node does not serve until compared with their other replicas.",
                 Double(services.gaps.load(ordering: .relaxed))),
             .total(
                 "martlet_space_reclaims_total",
