@@ -50,7 +50,7 @@ import Testing
             found.append(key)
         }
         #expect(found == ["a", "b", "c"])
-        #expect(recorder.texts == ["SCAN 0 COUNT 2", "SCAN 7 COUNT 2", "SCAN 9 COUNT 2"])
+        #expect(recorder.texts == [0, 7, 9].map { "DGLOBAL SCAN \($0) COUNT 2" })
     }
 }
 

@@ -79,9 +79,11 @@ enum Mistake: Sendable {
             .noTrees
         case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
             .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors,
-            .watermarkFollowsClock, .expiresUnseenIncrements:
+            .watermarkFollowsClock:
             .purges
-        case .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept: [.purges, .quorums]
+        case .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
+            .expiresUnseenIncrements:
+            [.purges, .quorums]
         case .trustsBeingAlone: [.purges, .oneNode]
         case .standInGoesOn: .fallbacks
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds

@@ -12,12 +12,14 @@ struct Renewals {
     static let letter = UInt8(ascii: "x")
     private static let keysAtOnce = 4
     private static let lifeMsMax = 30
+    private static let provokingMsMax = 3000
 
     private let cluster: Cluster
     private var random: SeededRandom
     /// Keys that were set, and wait for their purge.
     private var waiting: [(name: String, expiredNs: UInt64)] = []
     private var keyCount = 0
+    private let provokes: Bool
 
     /// Nil for a run whose tombstones stay until its end.
     init?(_ cluster: Cluster, _ mistake: Mistake) {
@@ -26,9 +28,24 @@ struct Renewals {
         else { return nil }
         self.cluster = cluster
         random = SeededRandom(seed: cluster.options.seed &* 7)
+        provokes = if case .none = mistake { random.oneIn(4) } else { true }
     }
 
-    mutating func step() {
+    /// Before any fault: watches a purge millisecond by millisecond, and makes a replica miss it.
+    /// The moment between two replicas' purges is too short to be met by chance.
+    mutating func provoke() {
+        guard provokes else { return }
+        let weather = cluster.weather
+        cluster.weather.messageMs = 20
+        defer { cluster.weather = weather }
+        for _ in 0..<Self.provokingMsMax where keyCount <= Self.keysAtOnce {
+            step(dropsPurges: true)
+            cluster.wait(ms: 1)
+        }
+    }
+
+    /// - Parameter dropsPurges: breaks the connections on which a purge is still in flight.
+    mutating func step(dropsPurges: Bool = false) {
         waiting.removeAll { [cluster] name, _ in
             let key = ObjectKey(Array(name.utf8))
             guard cluster.graves[key] != nil,
@@ -36,6 +53,10 @@ struct Renewals {
                     cluster.isServing($0) && cluster.held(key, by: $0) == nil
                 })
             else { return false }
+            for other in cluster.replicas(of: key)
+            where dropsPurges && cluster.held(key, by: other) != nil {
+                cluster.mail.reconnect(cluster.replicas(of: key)[0], other)
+            }
             // A read of other replicas might bring the tombstone back first.
             var wanted = ConsistencyOverride()
             wanted.quorums.r = .one

@@ -89,6 +89,7 @@ final class Simulation {
     func run() {
         if let storm { return run(storm) }
         keyspaces.setUp()
+        renewals?.provoke()
         let firstEpoch = cluster.reigns.newestEpoch
         for number in 0..<plan.steps {
             if plan.lulls.contains(number) { lull() }
