@@ -182,6 +182,24 @@ import Testing
         #expect(bug != .none || cluster[3].disk.gaps.isEmpty)
     }
 
+    @Test func `the last copy is read before the other replicas drop theirs`() throws {
+        let cluster = try makeCluster(nodes: 3, .none)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        cluster.stop(1)
+        for key in Self.keys {
+            cluster[1].disk.tamper(ObjectKey(Array(key.utf8))) { $0 = Disk.lostInBlock }
+        }
+        cluster.start(1)
+        cluster.wait(ms: 3000)
+        cluster.governance.propose(.replicate(n: 1), at: 2)
+        try wait(cluster) {
+            cluster[2].disk.facts.topology.map { $0.n == 1 && !$0.isMoving } ?? false
+        }
+        let reads = Self.keys.map { cluster.submit("GET \($0)", at: 2) }
+        cluster.wait(ms: 2000)
+        #expect(reads.allSatisfy { cluster.clients[$0].reply == .bulk(Array("v".utf8)) })
+    }
+
     @Test func `a key that no other replica can read keeps its partition unverified`() throws {
         let (cluster, backup) = try purged(.none)
         let key = ObjectKey(Array("k1".utf8))

@@ -24,6 +24,7 @@ struct Healer: Sendable {
     private var offers = Offers()
     var freshness = Freshness()
     private var pastKeys = PastKeys()
+    private(set) var lastCopies = LastCopies()
     private var participant = PurgeParticipant()
     /// When counting what is stored may go on.
     private var treesWakeNs = UInt64.max
@@ -61,6 +62,7 @@ struct Healer: Sendable {
         purges.tick(
             keeper, coordinator.writes, &exchanges, &participant, &coordinator.objects, &scope)
         participant.tick(&coordinator.objects, &scope)
+        lastCopies.tick(&coordinator.objects.trees, scope)
         treesWakeNs = .max
         coordinator.objects.trees.each { $0.tick(&treesWakeNs, &scope) }
     }

@@ -25,7 +25,10 @@ public struct HealingStatus {
     public var moveProgress: MoveProgress {
         var progress = healer.exchanges.progress(coordinator, keeper, scope)
         let verified = mover.verified(coordinator.objects, scope)
-        progress.join(MoveProgress(settledEpoch: .max, verified: verified))
+        let settledEpoch = healer.lastCopies.settledEpoch(scope.routing) {
+            isWhole($0.partition, sinceNs: $0.sinceNs)
+        }
+        progress.join(MoveProgress(settledEpoch: settledEpoch, verified: verified))
         return progress
     }
 

@@ -250,6 +250,17 @@ struct Routing: Sendable {
         return transfer.newcomer == node || transfer.newcomer == peer
     }
 
+    /// Whether the transfer is verifying that others may drop keys that then only this node has.
+    func leavesLastCopyHere(_ transfer: Transfer) -> Bool {
+        guard transfer.stage == .filling, transfer.newcomer == nil, transfer.leaver != node else {
+            return false
+        }
+        let holders = holders(of: transfer.partition)
+        return transfer.kind == .resize
+            ? holders.first == node && tiers.next?.least == 1
+            : holders.count == 2 && holders.contains(node)
+    }
+
     /// Whether `node` is getting the partition, and none of those who have it is lost.
     func canWait(_ partition: PartitionID, for node: NodeNumber) -> Bool {
         guard let transfer = transfer(of: partition), transfer.isCopying else { return false }

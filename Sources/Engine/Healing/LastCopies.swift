@@ -1,0 +1,51 @@
+internal import Membership
+internal import Placement
+
+/// Partitions of which this node is about to hold the only copy, of all keys or of some.
+///
+/// Equal Merkle trees do not show that a record is readable. So the node reads the partition, and
+/// is compared with the other replicas afterwards, before the move may go on and they drop theirs.
+///
+/// Confined to its shard.
+struct LastCopies: Sendable {
+    struct Check: Sendable {
+        let partition: PartitionID
+        /// The epoch at which the move's stage began.
+        let epoch: UInt64
+        let sinceNs: UInt64
+    }
+
+    /// Ascending by partition.
+    private(set) var checks: [Check] = []
+    private var epoch: UInt64 = 0
+
+    /// Called every tick.
+    mutating func tick(_ trees: inout Forest, _ scope: Scope) {
+        let routing = scope.routing
+        guard epoch != routing.epoch else { return }
+        epoch = routing.epoch
+        var known = checks[...]
+        checks = routing.transfers.filter { scope.isOfThisShard($0.partition) }
+            .filter(routing.leavesLastCopyHere).map { transfer in
+                known = known.drop { $0.partition < transfer.partition }
+                if let check = known.first, check.partition == transfer.partition,
+                    check.epoch == transfer.since
+                {
+                    return check
+                }
+                trees.each { $0.lookOver(transfer.partition) }
+                return Check(
+                    partition: transfer.partition, epoch: transfer.since,
+                    sinceNs: scope.now.monotonicNs)
+            }
+    }
+
+    /// The latest epoch that this shard may report as settled.
+    func settledEpoch(_ routing: Routing, isWhole: (Check) -> Bool) -> UInt64 {
+        // Until the next tick, the checks of a newer topology are not known.
+        checks.reduce(epoch) { settled, check in
+            let isDone = routing.others(of: check.partition).isEmpty || isWhole(check)
+            return isDone ? settled : min(settled, check.epoch - 1)
+        }
+    }
+}
