@@ -12,11 +12,13 @@ struct LastCopies: Sendable {
         let partition: PartitionID
         /// The epoch at which the move's stage began.
         let epoch: UInt64
+        /// A flush or a split begins the check anew.
+        let fence: UInt64
         let sinceNs: UInt64
     }
 
     /// Ascending by partition.
-    private(set) var checks: [Check] = []
+    private var checks: [Check] = []
     private var epoch: UInt64 = 0
 
     /// Called every tick.
@@ -28,14 +30,15 @@ struct LastCopies: Sendable {
         checks = routing.transfers.filter { scope.isOfThisShard($0.partition) }
             .filter(routing.leavesLastCopyHere).map { transfer in
                 known = known.drop { $0.partition < transfer.partition }
+                let fence = routing.healingView(of: transfer.partition).fence
                 if let check = known.first, check.partition == transfer.partition,
-                    check.epoch == transfer.since
+                    check.fence == fence
                 {
                     return check
                 }
                 trees.each { $0.lookOver(transfer.partition) }
                 return Check(
-                    partition: transfer.partition, epoch: transfer.since,
+                    partition: transfer.partition, epoch: transfer.since, fence: fence,
                     sinceNs: scope.now.monotonicNs)
             }
     }
@@ -43,7 +46,10 @@ struct LastCopies: Sendable {
     /// The latest epoch that this shard may report as settled.
     func settledEpoch(_ routing: Routing, isWhole: (Check) -> Bool) -> UInt64 {
         // Until the next tick, the checks of a newer topology are not known.
-        checks.reduce(epoch) { settled, check in
+        guard epoch == routing.epoch else {
+            return routing.transfers.contains(where: routing.leavesLastCopyHere) ? 0 : .max
+        }
+        return checks.reduce(.max) { settled, check in
             let isDone = routing.others(of: check.partition).isEmpty || isWhole(check)
             return isDone ? settled : min(settled, check.epoch - 1)
         }
