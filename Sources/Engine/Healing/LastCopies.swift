@@ -1,4 +1,6 @@
+internal import Essentials
 internal import Membership
+internal import PeerProtocol
 internal import Placement
 
 /// Partitions of which this node is about to hold the only copy, of all keys or of some.
