@@ -128,7 +128,7 @@ extension Cluster {
     /// gone, and the file system tells the next start that it is another directory.
     func putBack(_ index: Int, to earlier: Disk) {
         guard !self[index].isRunning else { return }
-        let lost = self[index].disk.keysThatDiffer(from: earlier)
+        let lost = self[index].disk.keysLost(to: earlier, of: self[index].number)
         let hintsLost = self[index].disk.hintsThatDiffer(from: earlier)
         self[index].disk = earlier
         self[index].disk.facts.isRestored = true

@@ -226,9 +226,13 @@ struct Disk {
         }
     }
 
-    /// Keys of which this disk has another state than `earlier`, ascending by position.
-    func keysThatDiffer(from earlier: Disk) -> [ObjectKey] {
-        keys.filter { records[$0] != earlier.records[$0] }
+    /// Keys whose state the node loses if `earlier` is restored, ascending by position. That
+    /// includes what `earlier` has of a partition that was still being streamed: a start drops it.
+    func keysLost(to earlier: Disk, of node: NodeNumber) -> [ObjectKey] {
+        keys.filter { key in
+            records[key] != earlier.records[key]
+                || earlier.facts.topology?.replicas(of: key).holders.contains(node) == false
+        }
     }
 
     /// Keys of which this disk keeps hints that `earlier` does not have like that.

@@ -40,6 +40,19 @@ import Testing
 
     private func value(_ cluster: Cluster) -> Reply? { cluster.ask("GET k", at: 1) }
 
+    @Test func `reads that queue behind a command from before a move keep the bound`() throws {
+        var options = Cluster.Options()
+        (options.nodes, options.inFlightMax) = (4, 4)
+        let cluster = try Cluster(options)
+        for replica in [1, 2, 4] { cluster.network.rules[.init(from: 3, to: replica)] = .hold }
+        let connection = try #require(cluster.connect(to: 3, loop: 0))
+        let shard = try #require(cluster[3].process?.shards.first)
+        _ = send(["SET k v"], on: connection, cluster)
+        shard.plane.intake.noteOtherCoordinators()
+        _ = send(Array(repeating: "GET k", count: 10), on: connection, cluster)
+        #expect(shard.plane.inFlightCount == 4)
+    }
+
     @Test func `a pipeline takes effect in its order`() throws {
         let cluster = try cluster()
         let connection = try #require(cluster.connect(to: 3, loop: 0))

@@ -19,5 +19,11 @@ enum RegressionSeeds {
         4_289_211_627,
         // With the injected bug `coversWhatCameAfter`: a lost record left its tree twice.
         3030,
+        // Reads that queued behind a command from before a move exceeded the request bound.
+        1249,
+        // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
+        // between two replies, a hint for a lost member, a restored single node, and a backup taken
+        // while a partition was streamed.
+        19, 23, 46, 47, 54, 57, 68, 75, 76, 91, 93, 1039, 1129, 1172,
     ]
 }

@@ -131,7 +131,7 @@ struct Intake: Sendable {
     ) {
         if request.operation.isTransaction, start(request, &scope) { return }
         if forwards.areLanesOld, forwards.mustWait(request) {
-            return forwards.forward(request, &scope)
+            return scope.isFull ? scope.turnAway(request) : forward(request, &scope)
         }
         let replicas = scope.routing.replicas(of: request.key)
         guard replicas.isHeldHere else {

@@ -43,7 +43,7 @@ final class AcknowledgementChecker: Checker {
             lack = self.lack(of: operation, dots, by: topology, in: scene.cluster)
             if lack == nil { return }
             // A hint for a lost member goes to a replica that may have the write already.
-            let hasLostReplica = topology.replicas(of: operation.key).primaries.contains {
+            let hasLostReplica = topology.replicas(of: operation.key).holders.contains {
                 topology.standing(of: $0) == .lost
             }
             if hasLostReplica,

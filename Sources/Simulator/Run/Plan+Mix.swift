@@ -26,6 +26,8 @@ extension Plan {
         }
         faultOneIn = [3, 6, 12, 30][Int.random(in: 0..<4, using: &random)]
         drawPurgeRest(&random)
+        // After a flush, purges wait for as long as clocks may drift: mostly idle time.
+        if faults.contains(.flush), options.seed % 4 != 0 { options.driftMsMax = 1000 }
         hasScans = hasScans || random.oneIn(2)
         if pipelines == nil, random.oneIn(4 * oneIn) {
             pipelines = PipelinePlan(

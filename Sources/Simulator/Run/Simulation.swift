@@ -358,6 +358,10 @@ final class Simulation {
         guard cluster.options.comparesTrees, cluster.options.purgeRestMs < Self.purgingMsMax,
             !scene.mayPrune
         else { return false }
+        // A restored single node purges nothing until an operator confirms that it is alone.
+        guard cluster.members.count > 1 || cluster.members.allSatisfy(\.disk.gaps.isEmpty) else {
+            return false
+        }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
         let aheadMs = cluster.members.flatMap { node in
             (node.process?.shards ?? []).map(\.plane.healing.stampsAheadMs)
