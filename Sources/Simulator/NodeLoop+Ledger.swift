@@ -13,7 +13,10 @@ extension NodeLoop {
     /// Enters the stores of one event into the ledger.
     func note(_ effects: [ShardEffect], writes: Int) {
         var stores: [(key: ObjectKey, object: Object)] = []
-        for case .write(.put(.objects, let name, let record)) in effects {
+        for case .write(let change) in effects {
+            // In their order: one event may purge a key and then store it again.
+            if case .delete(.objects, let name) = change { notePurged(name) }
+            guard case .put(.objects, let name, let record) = change else { continue }
             cluster.mix(record)
             do {
                 guard let key = try RecordKey.parseHead(name) else { continue }
@@ -36,16 +39,6 @@ extension NodeLoop {
             cluster.observer?(.hinted(node: index, key, object))
         }
         noteDropped(effects)
-        for case .write(.delete(.objects, let name)) in effects {
-            guard let key = (try? RecordKey.parseHead(name)) ?? nil, isHolder(of: key),
-                let record = cluster[index].disk.records[key],
-                let object = try? Object(decoding: record)
-            else { continue }
-            cluster.bury(key, object)
-            cluster.observer?(.purged(node: index, key, object))
-            cluster.trace.note(
-                .storage, cluster[index].name, "purge \(Text.show(key.bytes))")
-        }
         let origin = DotLedger.Origin(timeNs: cluster.timeNs, epoch: state.topology.epoch)
         for hint in hints(in: effects) {
             cluster.ledger.noteHint(hint.key, hint.object, by: cluster[index].number, origin)
@@ -55,6 +48,16 @@ extension NodeLoop {
                 stores, by: cluster[index].number, writes: writes,
                 actorsMax: cluster.options.contextActorsMax, origin)
         }
+    }
+
+    private func notePurged(_ name: [UInt8]) {
+        guard let key = (try? RecordKey.parseHead(name)) ?? nil, isHolder(of: key),
+            let record = cluster[index].disk.records[key],
+            let object = try? Object(decoding: record)
+        else { return }
+        cluster.bury(key, object)
+        cluster.observer?(.purged(node: index, key, object))
+        cluster.trace.note(.storage, cluster[index].name, "purge \(Text.show(key.bytes))")
     }
 
     private func noteDropped(_ effects: [ShardEffect]) {

@@ -22,8 +22,8 @@ enum RegressionSeeds {
         // Reads that queued behind a command from before a move exceeded the request bound.
         1249,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
-        // between two replies, a hint for a lost member, a restored single node, and a backup taken
-        // while a partition was streamed.
-        19, 23, 46, 47, 54, 57, 68, 75, 76, 91, 93, 1039, 1129, 1172,
+        // between two replies, a hint for a lost member, a restored single node, a purge and a
+        // store in one event, and a backup taken while a partition was streamed.
+        19, 23, 46, 47, 54, 57, 68, 75, 76, 91, 93, 1039, 1129, 1172, 5021, 5037, 5120,
     ]
 }

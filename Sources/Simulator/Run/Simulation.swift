@@ -49,6 +49,8 @@ final class Simulation {
     /// How long replicas may take to find out that they hold the same, in ms.
     private static let comparingMsMax = 60_000
     private static let purgingMsMax = 30_000
+    /// How long a restored single node listens for other members before it serves, in ms.
+    private static let listeningMs: UInt64 = 2100
     private static let lullMs = 3000
     private static let lullSteps = 50
 
@@ -279,6 +281,7 @@ final class Simulation {
         let errorMs = min(Int(cluster.clockErrors.spreadMs), Self.clocksMs)
         let deadlinesMs = errorMs + Workload.lifeMsMax
         cluster.wait(ms: UInt64(max(deadlinesMs, Self.calmMs)))
+        if isUnverifiedAlone { cluster.wait(ms: Self.listeningMs) }
         guard comesToRest() else { return }
         for index in workload.sessions.indices {
             if let open = workload.sessions[index].open { settle(index, open) }
@@ -328,6 +331,10 @@ final class Simulation {
         return true
     }
 
+    private var isUnverifiedAlone: Bool {
+        cluster.members.count == 1 && !cluster.members[0].disk.gaps.isEmpty
+    }
+
     /// Whether every node has seen that nobody is away any more.
     private var areAllAlive: Bool {
         cluster.members.allSatisfy { node in
@@ -359,9 +366,7 @@ final class Simulation {
             !scene.mayPrune
         else { return false }
         // A restored single node purges nothing until an operator confirms that it is alone.
-        guard cluster.members.count > 1 || cluster.members.allSatisfy(\.disk.gaps.isEmpty) else {
-            return false
-        }
+        guard !isUnverifiedAlone else { return false }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
         let aheadMs = cluster.members.flatMap { node in
             (node.process?.shards ?? []).map(\.plane.healing.stampsAheadMs)
