@@ -85,6 +85,9 @@ struct Governance {
             if reason.hasPrefix("flushed, but") { cluster.observer?(.flushedBut(id)) }
             cluster.observer?(.decided(id, isMade: false))
         case .report(let text): cluster.trace.note(.control, name, "\(text)")
+        case .diverged(let reason):
+            cluster.trace.note(.control, name, "\(reason)")
+            cluster.crash(index, losesPower: false)
         case .observed(let observation):
             guard let status = status(of: index) else { return }
             cluster.agreement.note(

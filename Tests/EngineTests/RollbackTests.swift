@@ -119,6 +119,49 @@ import Testing
         #expect((values(cluster) == [0, 0, 0]) == (bug == .none))
     }
 
+    @Test func `a former single node that has split its partitions exits when it meets the others`()
+        throws
+    {
+        let cluster = try makeCluster(nodes: 1, .none)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let backup = backUp(1, cluster)
+        try growToThree(cluster)
+        for node in 1...3 { cluster.stop(node) }
+        cluster.putBack(1, to: backup)
+        cluster.start(1)
+        cluster.wait(ms: 6000)
+        let count = 2 * cluster.partitioning.count
+        cluster.governance.propose(.split(partitions: count), at: 1)
+        try wait(cluster) { cluster[1].disk.facts.topology?.partitioning.count == count }
+        for node in 2...3 { cluster.start(node) }
+        try wait(cluster) { !cluster[1].isRunning }
+        #expect(cluster[2].disk.facts.topology?.members.count == 3)
+    }
+
+    /// Replicas compare keys by short digests, which are equal for one pair of states in 4,096.
+    @Test func `no old increment returns into a key that was purged and created again`() throws {
+        let cluster = try makeCluster(nodes: 3, .none)
+        let keys = (0..<10_000).map { "c\($0)" }
+        func all(_ command: (String) -> String) {
+            for key in keys { cluster.submit(command(key), at: 1) }
+            cluster.wait(ms: 500)
+        }
+        all { "INCRBY \($0) 1" }
+        let backup = backUp(3, cluster)
+        all { "DEL \($0)" }
+        try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.records.isEmpty } }
+        all { "INCRBY \($0) 10" }
+        cluster.stop(3)
+        cluster.putBack(3, to: backup)
+        cluster.start(3)
+        try wait(cluster) { cluster[3].disk.gaps.isEmpty }
+        let wrong = keys.filter {
+            cluster.held(ObjectKey(Array($0.utf8)), by: 3)?.visible(nowMs: 0)?.bytes
+                != Array("10".utf8)
+        }
+        #expect(wrong == [])
+    }
+
     @Test func `a restored single node that lets a member in is the cluster`() throws {
         let cluster = try makeCluster(nodes: 1, .none)
         run({ "SET \($0) v" }, at: 1, cluster)

@@ -68,6 +68,8 @@ public struct ControlPlane: Sendable {
         case accepted(ProposalID)
         case refused(ProposalID, reason: String)
         case report(String)
+        /// This node's topology cannot be reconciled with its cluster's: it must exit.
+        case diverged(String)
         /// For logs, and for whoever checks what the log promises.
         case observed(Observation)
 
@@ -76,7 +78,7 @@ public struct ControlPlane: Sendable {
             switch self {
             case .persist, .send(_, .consensus), .observed, .gather: false
             case .send, .answer, .rollBack, .store, .adopt, .holdWrites, .promise, .inspect,
-                .accepted, .refused, .report:
+                .accepted, .refused, .report, .diverged:
                 true
             }
         }

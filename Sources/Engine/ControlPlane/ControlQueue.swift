@@ -30,7 +30,7 @@ public struct ControlQueue: Sendable {
                 switch effect {
                 case .rollBack, .store, .promise, .adopt: isFollowing = true
                 case .send, .answer, .persist, .holdWrites, .inspect, .gather, .accepted,
-                    .refused, .report, .observed:
+                    .refused, .report, .diverged, .observed:
                     break
                 }
                 return effect

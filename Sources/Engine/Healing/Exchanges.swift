@@ -482,7 +482,9 @@ struct Exchanges: Sendable {
         let missing = wanted.compactMap { Int($0) < records.count ? records[Int($0)] : nil }
             .filter { $0.key.lexicographicallyPrecedes(end) }
         if let lead = flights[index].lead {
-            let keys = missing.compactMap { (try? RecordKey.parseHead($0.key)) ?? nil }
+            // All keys of the segments that differ: two states of a key may have the same digest.
+            let keys = records.prefix { $0.key.lexicographicallyPrecedes(end) }
+                .compactMap { (try? RecordKey.parseHead($0.key)) ?? nil }
             guard !keys.isEmpty else { return read(index, from: end, to: to, &objects, &scope) }
             flights[index].stage = .settling(next: end, to: to)
             flights[index].deadlineNs = scope.now.monotonicNs + Self.timeoutNs

@@ -228,6 +228,7 @@ final class ControlShell {
         case .refused(let id, let reason): finish(id, reason)
         case .report(let text):
             services.log.error("conflict of topologies", ["reason": .text(text)])
+        case .diverged(let reason): services.fail(reason)
         case .observed(let observation): log(observation)
         }
     }
