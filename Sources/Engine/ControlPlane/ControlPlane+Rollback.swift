@@ -22,11 +22,7 @@ extension ControlPlane {
         guard case .topology(let other) = message else {
             // This log and this topology may conflict with the sender's, which has to come first.
             let isPremature =
-                switch message {
-                case .consensus: true
-                case .fetch: isStranger
-                default: false
-                }
+                if case .consensus = message { true } else { isStranger && message == .fetch }
             guard isPremature else { return true }
             tell(.heard(epoch: own.epoch + 1, from: node), now: now, into: &effects)
             return false
