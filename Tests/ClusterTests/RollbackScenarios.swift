@@ -75,6 +75,9 @@ extension ClusterScenarios.RollbackScenarios {
     @Test func `restored before the others start, it serves alone and then rejoins them`() throws {
         let folder = try TemporaryFolder()
         let cluster = try grow(backingUpTo: folder.path("backups"))
+        // Each start takes a run number up to a minute further ahead than the restored one will.
+        for _ in 0..<4 { try cluster[0].restart() }
+        try cluster.waitUntilReady()
         for node in cluster.nodes { try node.stop() }
         try restore(cluster[0], from: folder.path("backups"))
         try cluster[0].start()

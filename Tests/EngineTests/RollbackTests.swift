@@ -1,6 +1,7 @@
 import Essentials
 import Membership
 import Objects
+import Placement
 import RESP
 import Records
 import Testing

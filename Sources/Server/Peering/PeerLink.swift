@@ -257,9 +257,7 @@ final class PeerLink: StreamHandler {
             if isOther, host.topology.member(id: welcome.nodeID) != nil {
                 return leave(to: welcome.nodeID)
             }
-            guard isOther || services.admit(nodeID, life: welcome.life) else {
-                return drop("a run is there whose place another one has taken")
-            }
+            let isAdmitted = isOther || services.admit(nodeID, life: welcome.life)
             life = welcome.life
             let proof = Cryptography.hmacSHA256(
                 key: secret,
@@ -272,12 +270,25 @@ final class PeerLink: StreamHandler {
                 note("a node that is no member answers there")
                 return stream.closeWhenDrained()
             }
+            guard isAdmitted else { return dismiss(stream) }
             becomeReady(stream, clockNs: welcome.monotonicNs)
             if purpose == .control {
                 services.noteLink(to: nodeID, life: welcome.life, at: place)
             }
         case .hello, .proof: return drop("the handshake is out of order")
         }
+    }
+
+    /// The member's run is older than one that was met before. It learns that when it dials this
+    /// node, and is sent the topology since a restored directory may not know this node.
+    private func dismiss(_ stream: TCPStream) {
+        note("a run is there whose place another one has taken")
+        if purpose == .control {
+            var writer = PeerFrameWriter()
+            writer.append(.control(ControlMessage.topology(host.topology).encoded()))
+            stream.write(writer.take(header: PeerFrameHeader(epoch: host.topology.epoch)))
+        }
+        stream.closeWhenDrained()
     }
 
     /// Whether who knows the cluster's secret has said this of this node.
