@@ -206,7 +206,13 @@ struct Freshness: Sendable {
         func rank(_ lead: Lead) -> (Int, UInt64) {
             (routing.depth(of: partition, with: lead.peer), ~lead.cutMs)
         }
-        if let lead = doubt.leads.min(by: { rank($0) < rank($1) }) { return .behind(lead) }
+        if let lead = doubt.leads.min(by: { rank($0) < rank($1) }) {
+            // Taking over its watermark would hide that this one is behind a wider replica, too.
+            let isWidest = unheard.allSatisfy {
+                routing.depth(of: partition, with: $0) >= rank(lead).0
+            }
+            return isWidest ? .behind(lead) : .unknown
+        }
         let awaited = routing.gaps.awaited(partition, among: others)
         let isWaiting =
             unheard.contains { routing.canReach($0) || awaited.contains($0) }
