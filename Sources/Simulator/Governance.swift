@@ -44,13 +44,7 @@ struct Governance {
                 .persisted(node: index, life: cluster[index].life),
                 inNs: cluster.random.durationNs(
                     upToMs: cluster.weather.syncMs * cluster[index].diskSlowness))
-        case .rollBack:
-            guard let topology = cluster[index].disk.facts.topology else { return }
-            cluster[index].disk.openGaps(topology)
-            for shard in 0..<cluster.shardCount(index) {
-                cluster.post(.rolledBack, to: index, shard: shard)
-            }
-            planStored(index)
+        case .rollBack: rollBack(index)
         case .store(let topology):
             if topology.flushStamp > cluster[index].disk.facts.topology?.flushStamp ?? .max {
                 cluster[index].disk.facts.flushBegun = topology.flushStamp
@@ -96,6 +90,15 @@ struct Governance {
                 cluster.spring(.commit, at: index)
             }
         }
+    }
+
+    private func rollBack(_ index: Int) {
+        guard let topology = cluster[index].disk.facts.topology else { return }
+        cluster[index].disk.openGaps(topology)
+        for shard in 0..<cluster.shardCount(index) {
+            cluster.post(.rolledBack, to: index, shard: shard)
+        }
+        planStored(index)
     }
 
     private func planStored(_ index: Int) {

@@ -21,6 +21,8 @@ enum RegressionSeeds {
         3030,
         // Reads that queued behind a command from before a move exceeded the request bound.
         1249,
+        // A restored node took the watermark of a replica that keeps fewer keys than another.
+        9043,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
         // between two replies, a hint for a lost member, a restored single node, a purge and a
         // store in one event, and a backup taken while a partition was streamed.

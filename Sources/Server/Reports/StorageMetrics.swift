@@ -41,7 +41,7 @@ struct StorageMetrics {
                 services.reachability.current.damageNs == nil ? 0 : 1),
             .gauge(
                 "martlet_partition_gaps",
-                "Partitions that this node does not serve until compared with their other replicas.",
+                "Partitions that are not served here until compared with their other replicas.",
                 Double(services.gaps.load(ordering: .relaxed))),
             .total(
                 "martlet_space_reclaims_total",
