@@ -81,10 +81,10 @@ enum Mistake: Sendable {
             .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors,
             .watermarkFollowsClock:
             .purges
-        case .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
+        case .stopsAskingForCuts, .takesUnreadableForKept,
             .expiresUnseenIncrements:
             [.purges, .quorums]
-        case .trustsBeingAlone: [.purges, .oneNode]
+        case .trustsBeingAlone, .trustsOldPlacement: [.purges, .oneNode]
         case .standInGoesOn: .fallbacks
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
         case .seedsWithoutTree: .seeds
