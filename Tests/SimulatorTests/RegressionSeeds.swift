@@ -23,6 +23,10 @@ enum RegressionSeeds {
         1249,
         // A restored node took the watermark of a replica that keeps fewer keys than another.
         9043,
+        // It took a report about one part of a split partition for the whole.
+        113_799_475,
+        // Checkers were wrong about RESTORE after a flush, and the period of anti-entropy.
+        113_799_572, 113_799_516,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
         // between two replies, a hint for a lost member, a restored single node, a purge and a
         // store in one event, and a backup taken while a partition was streamed.

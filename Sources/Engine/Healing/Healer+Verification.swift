@@ -116,7 +116,10 @@ extension Healer {
         // Whoever asks a node without other members has a newer topology.
         guard !scope.routing.isAlone else { return scope.refuse(asker.id, .epoch, asker.link) }
         objects.tellCut(of: partition, cutMs, asker.id, asker.link, &scope)
-        guard cutMs <= objects.trees.whole.cutMs(of: partition) else { return }
+        // By another topology it may have asked about a part of this partition only.
+        guard asker.header.epoch == scope.routing.epoch,
+            cutMs <= objects.trees.whole.cutMs(of: partition)
+        else { return }
         freshness.note(cutMs: nil, of: partition, by: asker.node, &exchanges, &scope)
     }
 

@@ -83,7 +83,12 @@ final class FlushChecker: Checker {
         guard let writer = scene.history.writer(of: value), writer.isAcknowledged else {
             return false
         }
+        // RESTORE writes the same bytes anew.
         return (writer.endedNs ?? .max) < timeNs
+            && !scene.history.operations(on: writer.key).contains {
+                $0.name == "RESTORE" && ($0.endedNs ?? .max) >= timeNs
+                    && scene.cluster.clients[$0.number].words.contains { $0.contains(value) }
+            }
     }
 
     private func checkRead(_ number: UInt64, _ reply: Reply, _ scene: Scene) {

@@ -382,6 +382,8 @@ final class Simulation {
                 return false
             }
             for index in 1...cluster.nodes.count { cluster.sweep(index) }
+            // A tombstone that its leader lacks needs anti-entropy, and restarts reset its period.
+            if (0..<100).contains(waitedMs - Self.purgingMsMax / 2) { hurryRepair() }
             cluster.wait(ms: 100)
             waitedMs += 100
         }
@@ -398,8 +400,7 @@ final class Simulation {
         return true
     }
 
-    private func compareOnce() -> Bool {
-        let sinceNs = cluster.members.map { cluster.now($0.index).monotonicNs }
+    private func hurryRepair() {
         let periodNs: UInt64 = 1_000_000_000
         for node in cluster.members {
             for shard in 0..<cluster.shardCount(node.index) {
@@ -410,6 +411,11 @@ final class Simulation {
                     to: node.index, shard: shard)
             }
         }
+    }
+
+    private func compareOnce() -> Bool {
+        let sinceNs = cluster.members.map { cluster.now($0.index).monotonicNs }
+        hurryRepair()
         var waitedMs = 0
         while !zip(cluster.members, sinceNs).allSatisfy({ node, sinceNs in
             node.process?.shards.allSatisfy { $0.plane.healing.hasCompared(sinceNs: sinceNs) }
