@@ -25,6 +25,8 @@ enum RegressionSeeds {
         9043,
         // It took a report about one part of a split partition for the whole.
         113_799_475,
+        // The check of a last copy was not repeated, and its move never ended.
+        113_799_699,
         // Checkers were wrong about RESTORE after a flush, and the period of anti-entropy.
         113_799_572, 113_799_516,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss

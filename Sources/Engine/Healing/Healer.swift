@@ -62,7 +62,7 @@ struct Healer: Sendable {
         purges.tick(
             keeper, coordinator.writes, &exchanges, &participant, &coordinator.objects, &scope)
         participant.tick(&coordinator.objects, &scope)
-        lastCopies.tick(&coordinator.objects.trees, scope)
+        lastCopies.tick(&coordinator.objects.trees, &exchanges, scope)
         treesWakeNs = .max
         coordinator.objects.trees.each { $0.tick(&treesWakeNs, &scope) }
     }

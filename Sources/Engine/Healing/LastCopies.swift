@@ -22,11 +22,29 @@ struct LastCopies: Sendable {
     /// Ascending by partition.
     private var checks: [Check] = []
     private var epoch: UInt64 = 0
+    private var retryNs: UInt64 = 0
 
     /// Called every tick.
-    mutating func tick(_ trees: inout Forest, _ scope: Scope) {
+    mutating func tick(_ trees: inout Forest, _ exchanges: inout Exchanges, _ scope: Scope) {
+        if epoch != scope.routing.epoch { follow(&trees, scope) }
+        let nowNs = scope.now.monotonicNs
+        guard !checks.isEmpty, nowNs >= retryNs else { return }
+        retryNs = nowNs + Exchanges.againNs
+        // A reading can be abandoned, and a comparison can have begun too early.
+        var isReading = false
+        trees.each { isReading = isReading || $0.isLookingOver }
+        for check in checks {
+            if let readNs = trees.lookedOverNs(check.partition), readNs.lowerBound >= check.sinceNs
+            {
+                exchanges.compareSoon(check.partition, sinceNs: readNs.upperBound, nowNs)
+            } else if !isReading {
+                trees.each { $0.lookOver(check.partition) }
+            }
+        }
+    }
+
+    private mutating func follow(_ trees: inout Forest, _ scope: Scope) {
         let routing = scope.routing
-        guard epoch != routing.epoch else { return }
         epoch = routing.epoch
         var known = checks[...]
         checks = routing.transfers.filter { scope.isOfThisShard($0.partition) }

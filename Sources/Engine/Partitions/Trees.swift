@@ -247,6 +247,8 @@ struct Trees: Sendable {
         if !damaged.contains(partition) { damaged.append(partition) }
     }
 
+    var isLookingOver: Bool { !damaged.isEmpty || lookingSinceNs != nil }
+
     /// From when to when that was done; nil where it was not, or the tree is in doubt again.
     func lookedOverNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
         trees[partition.index].isKnown ? lookedOver[partition] : nil
