@@ -1,7 +1,7 @@
 import Synchronization
 import Testing
 
-/// Every scenario runs by itself: all are about time, and a machine may have two cores.
+/// A process runs one scenario at a time: all are about time, and a machine may have two cores.
 @Suite(
     .serialized, .scenario,
     .compactMapIssues { issue in
