@@ -77,6 +77,16 @@ extension ProcessTests {
             for key in keys { try writer.run("SETRANGE", key, "\((16 << 20) - 1)", "v") }
             before.stop()
             try withExtendedLifetime(before) {
+                // Replaying the log and compacting such values takes memory, too.
+                let settling = try TestServer.martlet(settings, directory: before.directory)
+                let isSettled = try eventually(withinSeconds: 60) {
+                    let text = try AdminPort(settling).exchange("GET", "/metrics").1
+                    return ["pending_compaction_bytes", "running_compactions"].allSatisfy {
+                        text.contains("\nmartlet_storage_\($0) 0\n")
+                    }
+                }
+                try #require(isSettled)
+                settling.stop()
                 let server = try TestServer.martlet(settings, directory: before.directory)
                 let readers = try (0..<4).map { _ in try server.client() }
                 for reader in readers { try reader.send(TestClient.encode(["MGET"] + keys)) }
