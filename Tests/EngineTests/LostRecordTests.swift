@@ -38,6 +38,21 @@ import Testing
         return true
     }
 
+    @Test func `slots that are added during the walk do not end it early`() throws {
+        let partitioning = try Replica().topology.partitioning
+        var cache = ObjectCache(bytesMax: 1 << 20)
+        var doubtful = DoubtfulMemory()
+        _ = cache.insert(key, Object(), writtenBatch: 0)
+        doubtful.sweep(100, partitioning, &cache)
+        doubtful.add(partitioning.partition(of: key.position), upTo: 1, cache)
+        for index in 0..<1000 {
+            _ = cache.insert(ObjectKey(Array("other\(index)".utf8)), Object(), writtenBatch: 0)
+        }
+        for _ in 0..<100 where !doubtful.isEmpty { doubtful.sweep(100, partitioning, &cache) }
+        let slot = cache.find(key)
+        #expect(doubtful.isEmpty && slot == nil)
+    }
+
     /// A count has taken the record out of the tree; the write must not subtract it once more.
     @Test(arguments: [false, true])
     func `overwriting it leaves the tree equal to the disk`(isPinned: Bool) throws {

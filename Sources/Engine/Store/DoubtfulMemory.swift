@@ -9,7 +9,9 @@ struct DoubtfulMemory {
         let partition: PartitionID
         /// What came with a later batch is not in doubt.
         let batch: UInt64
-        /// How many slots of the memory are still to be looked at.
+        /// The slots that there were then. The cache may grow during the walk.
+        let slots: Range<Int>
+        /// How many of these are still to be looked at.
         var left: Int
     }
 
@@ -22,13 +24,14 @@ struct DoubtfulMemory {
     /// - Parameter batch: the last one that is written.
     mutating func add(_ partition: PartitionID, upTo batch: UInt64, _ cache: ObjectCache) {
         doubts.removeAll { $0.partition == partition }
-        doubts.append(Doubt(partition: partition, batch: batch, left: cache.slotCount))
+        let slots = 0..<cache.slotCount
+        doubts.append(Doubt(partition: partition, batch: batch, slots: slots, left: slots.count))
     }
 
     mutating func split(_ split: Split) {
         doubts = doubts.flatMap { doubt in
             split.parts(of: doubt.partition).map {
-                Doubt(partition: $0, batch: doubt.batch, left: doubt.left)
+                Doubt(partition: $0, batch: doubt.batch, slots: doubt.slots, left: doubt.left)
             }
         }
     }
@@ -48,7 +51,9 @@ struct DoubtfulMemory {
         }.map(partitioning.partition(of:))
         for place in doubts.indices {
             let isPinned = pinned.contains(doubts[place].partition)
-            doubts[place].left = isPinned ? cache.slotCount : doubts[place].left - (end - next)
+            let slots = doubts[place].slots
+            let seen = (next..<end).clamped(to: slots).count
+            doubts[place].left = isPinned ? slots.count : doubts[place].left - seen
         }
         doubts.removeAll { $0.left <= 0 }
         next = end
