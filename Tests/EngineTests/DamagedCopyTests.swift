@@ -152,6 +152,20 @@ import Testing
         #expect(replica.answers == [.refused(id: question, .unreadable)])
     }
 
+    @Test func `a read that finds too few sound copies has them repaired`() throws {
+        var replica = try makeReplica()
+        replica.request("k", r: 2, timeoutMs: 1000)
+        for _ in 0..<2 {
+            try #require(replica.loads.count == 1)
+            replica.failLoad()
+            let id = try #require(replica.checks.last)
+            replica.answer(.refused(id: id, .unreadable), from: 2)
+            replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 3)
+        }
+        #expect(replica.replies.map(\.isError) == [true])
+        #expect(replica.plane.counters.recordsHealed == 1)
+    }
+
     @Test func `nobody waits for silent replicas longer than a second`() throws {
         var replica = try makeReplica()
         replica.receive(

@@ -40,9 +40,9 @@ struct Rescues: Sendable {
         /// What wants the object, in its order.
         var waiters: [ParkedEvents.Waiter]
 
+        var hasAllThereIs: Bool { answered > 0 && answered == sound }
         var isEnough: Bool {
-            answered >= needed
-                || answered > 0 && answered == sound && waiters.contains(where: \.event.isHealing)
+            answered >= needed || hasAllThereIs && waiters.contains(where: \.event.isHealing)
         }
         /// Whether there is nothing to wait for any more.
         var isOver: Bool { isEnough || asked.isEmpty }
@@ -109,7 +109,12 @@ struct Rescues: Sendable {
             object = nil
         }
         if scope.routing.flushStamp > .zero { object?.dropEntries(upTo: scope.routing.flushStamp) }
-        return note(id, node, object, isDamaged: answer == .refused(id: id, .unreadable))
+        let ended = note(id, node, object, isDamaged: answer == .refused(id: id, .unreadable))
+        // Anti-entropy would not come by where the sound copies are equal to this one's tree.
+        if let ended, !ended.isEnough, ended.hasAllThereIs {
+            scope.errands.append(.restore(ended.key))
+        }
+        return ended
     }
 
     /// Takes note of what a replica holds, nil: of its silence.
