@@ -77,7 +77,7 @@ public struct Entry: Sendable, Equatable {
     func counts(_ share: Entry) -> Bool { isCausal || stamp <= share.stamp }
 
     /// Whether it is a whole value, be it past its deadline.
-    var isRegister: Bool {
+    public var isRegister: Bool {
         switch content {
         case .register, .expired: true
         case .none, .share: false

@@ -74,6 +74,34 @@ import Testing
         #expect(replica.checks.last != check)
     }
 
+    /// A read may have shown the overwrite, and then the other value: it must not win again.
+    @Test(arguments: [true, false])
+    func `a replica reports only values that arrived before the overwrite`(
+        isOtherFirst: Bool
+    ) throws {
+        let records = [UInt16(2), 3].map { node in
+            var object = Object()
+            let actor = Actor(node: NodeNumber(rawValue: node), epochMs: 1)
+            object.write(
+                .assign([UInt8(node)], deadline: .remove), dot: Dot(actor: actor, counter: 1),
+                stamp: Timestamp(rawValue: UInt64(node)), nowMs: 0)
+            return object.encoded()
+        }
+        let key = PeerKey(ObjectKey(Array("k".utf8)))
+        var replica = try Replica()
+        replica.openLinks()
+        for record in isOtherFirst ? records.reversed() : records {
+            replica.receive(.write(id: 0, key: key, wantsDurability: false, record: record))
+            if !replica.loads.isEmpty { replica.load() }
+        }
+        replica.receive(
+            .write(
+                id: 5, key: key, wantsDurability: false, record: records[0], wantsUncovered: true))
+        replica.commit()
+        try #require(replica.answers.count == 1)
+        #expect((replica.answers == [.wrote(id: 5, isDurable: false)]) == !isOtherFirst)
+    }
+
     /// A replica that has sent an overwrite to its peers, and its number.
     private func overwritten() throws -> (Replica, UInt64) {
         var replica = try Replica()

@@ -52,13 +52,14 @@ extension ObjectStore {
         to id: UInt64, _ overwrite: Overwrite?, wasKnown: Bool, isDurable: Bool, slot: Int
     ) -> PeerMessage {
         guard let overwrite else { return .wrote(id: id, isDurable: isDurable) }
-        return look(at: slot) { object in
-            guard !overwrite.rest(in: object, wasKnown: wasKnown).isEmpty else {
-                return .wrote(id: id, isDurable: isDurable)
-            }
-            return .wroteBeside(
-                id: id, isDurable: isDurable, wasKnown: wasKnown, record: object.encoded())
+        let rest = look(at: slot) { overwrite.rest(in: $0, wasKnown: wasKnown) }
+        let position = cache[slot].key.position
+        if rest.others.isEmpty, siblings.areAll(rest.registers, after: overwrite.dot, at: position)
+        {
+            return .wrote(id: id, isDurable: isDurable)
         }
+        let record = look(at: slot) { $0.encoded() }
+        return .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
     }
 
     /// Says whether the object in `slot` has this fingerprint, or what it is.

@@ -21,6 +21,7 @@ struct ObjectStore: Sendable {
     var trees: Forest
     /// The same.
     var parked = ParkedEvents()
+    private(set) var siblings = SiblingArrivals()
     /// Whether a start has found partitions that may be others' by now.
     var mayHoldOthers = false
 
@@ -329,6 +330,7 @@ struct ObjectStore: Sendable {
         let wasCut =
             !cache[slot].isStandIn && cache.noticeAmnesia(incoming.context, slot: slot, &scope)
         if !isAnswer { keepForReader(slot: slot, &scope) }
+        cache.look(slot) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
         guard scope.merge(incoming, into: &cache[slot].object) else { return nil }
         if cache[slot].overwriter != 0 { noteContest(slot: slot, &scope) }
         // A read merges all copies before it lets anything expire: see `ReadCoordinator`.
