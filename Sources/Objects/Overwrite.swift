@@ -27,8 +27,7 @@ public struct Overwrite: Sendable {
     /// - Parameter written: the object as the coordinator left it.
     /// - Parameter node: the coordinator. Its latest event is the write; nil when there is none.
     public init?(leaving written: Object, by node: NodeNumber) {
-        guard let actor = written.context.latestActor(of: node) else { return nil }
-        let dot = Dot(actor: actor, counter: written.context.highestCounter(of: actor))
+        guard let dot = written.latestDot(of: node) else { return nil }
         self.dot = dot
         context = written.context
         entry = written.entries.first { $0.dot == dot }
@@ -104,6 +103,13 @@ public struct Overwrite: Sendable {
 }
 
 extension Object {
+    /// The latest event of `node` that this has seen.
+    public func latestDot(of node: NodeNumber) -> Dot? {
+        context.latestActor(of: node).map {
+            Dot(actor: $0, counter: context.highestCounter(of: $0))
+        }
+    }
+
     /// Whether it has entries that somebody who had seen `context` did not know of: only then can
     /// an overwrite with that context leave anything beside it here.
     public func holdsMore(than context: CausalContext) -> Bool {

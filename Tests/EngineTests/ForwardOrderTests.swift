@@ -53,6 +53,21 @@ import Testing
         #expect(shard.plane.inFlightCount == 4)
     }
 
+    @Test func `a replica that is verified meanwhile does not overtake what it forwarded`() throws {
+        let cluster = try cluster()
+        for replica in [2, 4] { cluster.network.rules[.init(from: 1, to: replica)] = .hold }
+        let connection = try #require(cluster.connect(to: 1, loop: 0))
+        let shard = try #require(cluster[1].process?.shards.first)
+        let key = ObjectKey(Array("k".utf8))
+        let partition = shard.plane.scope.routing.partition(of: key)
+        shard.plane.scope.routing.open([partition])
+        _ = send(["SET k first"], on: connection, cluster)
+        let isClosed = shard.plane.scope.routing.closeGap(of: partition, others: [])
+        try #require(isClosed)
+        _ = send(["SET k second"], on: connection, cluster)
+        #expect(cluster.held(key, by: 1) == nil)
+    }
+
     @Test func `a pipeline takes effect in its order`() throws {
         let cluster = try cluster()
         let connection = try #require(cluster.connect(to: 3, loop: 0))

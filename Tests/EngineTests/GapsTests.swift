@@ -52,6 +52,17 @@ import Testing
         #expect(replica.replies.first?.isError == true)
     }
 
+    @Test func `a read in flight does not count a replica that has become unverified`() throws {
+        var replica = try Replica()
+        replica.openLinks()
+        replica.request("k", r: 2, timeoutMs: 1000)
+        replica.load()
+        replica.apply(.rolledBack)
+        replica.agree(2)
+        replica.agree(3)
+        #expect(replica.replies.map(\.isError) == [true])
+    }
+
     @Test func `what is written meanwhile is kept, and counts`() throws {
         var (replica, _) = try makeReplica()
         let record: [UInt8] = try {

@@ -62,6 +62,22 @@ import Testing
         #expect(replica.replies.last == ClientError.diskFull)
     }
 
+    @Test func `a write is not repeated behind a later one that was acknowledged`() throws {
+        var replica = try Replica()
+        replica.openLinks()
+        replica.request("k", .set([1], .plain), w: 2, timeoutMs: 1000)
+        replica.load()
+        let first = replica.plane.intake.coordinator.writes.flights.ids
+        replica.request("k", .set([2], .plain), w: 2, timeoutMs: 1000)
+        replica.commit()
+        let ids = replica.plane.intake.coordinator.writes.flights.ids
+        let second = try #require(ids.first { !first.contains($0) })
+        replica.answer(.wrote(id: second, isDurable: true), from: 2)
+        try flush(&replica)
+        #expect(replica.replies == [.ok, ClientError.abandoned])
+        #expect(replica.loads.isEmpty)
+    }
+
     @Test func `writes begin anew, in their order`() throws {
         var replica = try Replica()
         replica.request("k", .set([1], .plain), w: 1, timeoutMs: 1000)

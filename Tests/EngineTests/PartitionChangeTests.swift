@@ -53,6 +53,35 @@ import Testing
         return cluster
     }
 
+    @Test func `a pipeline keeps its order while its node ceases to be a primary`() throws {
+        var options = Cluster.Options()
+        (options.nodes, options.comparesTrees) = (4, true)
+        let cluster = try Cluster(options)
+        cluster.weather.messageMs = 3
+        cluster.wait(ms: 3000)
+        let names = (0..<100).map { Array("k\($0)".utf8) }
+        let key = try #require(names.first { cluster.replicas(of: ObjectKey($0)).contains(4) })
+        let connection = try #require(cluster.connect(to: 4, loop: 0))
+        cluster.governance.propose(.leave(cluster[4].description.id), at: 1)
+        let partition = try #require(cluster[4].disk.facts.topology).partitioning
+            .partition(of: ObjectKey(key).position)
+        let first = cluster.clients.requests.count
+        func isPrimary() -> Bool {
+            cluster[4].disk.facts.topology?.placement.replicas(of: partition)
+                .contains(cluster[4].number) ?? false
+        }
+        var left = 20
+        for tag in 0..<30_000 where left > 0 {
+            cluster.send([(tag: tag, words: [Array("INCR".utf8), key])], on: connection)
+            cluster.wait(ms: 1)
+            if !isPrimary() { left -= 1 }
+        }
+        try #require(left == 0)
+        cluster.wait(ms: 200)
+        let replies = cluster.clients.requests[first...].map(\.reply)
+        #expect(replies.indices.filter { replies[$0] != .integer(Int64($0 + 1)) } == [])
+    }
+
     private func keys(_ partitioning: Partitioning, inMoved isMoved: Bool) -> [String] {
         (0..<5000).lazy.map { "k\($0)" }.filter {
             let position = ObjectKey(Array($0.utf8)).position

@@ -244,6 +244,29 @@ import Testing
         #expect(reads.allSatisfy { cluster.clients[$0].reply == .bulk(Array("v".utf8)) })
     }
 
+    @Test func `two replicas that missed a purge are not held up by a corrupt third`() throws {
+        let cluster = try makeCluster(nodes: 3, .none)
+        for command in ["SET {t}live v", "SET {t}dead v", "DEL {t}dead"] {
+            cluster.submit(command, at: 1)
+            cluster.wait(ms: 50)
+        }
+        let earlier = [backUp(2, cluster), backUp(3, cluster)]
+        try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.keys.count == 1 } }
+        for node in 1...3 { cluster.stop(node) }
+        for (node, disk) in zip(2...3, earlier) {
+            let facts = cluster[node].disk.facts
+            cluster.putBack(node, to: disk)
+            cluster[node].disk.facts = facts
+        }
+        cluster[1].disk.tamper(ObjectKey(Array("{t}live".utf8))) { $0 = Disk.lostInBlock }
+        for node in 1...3 { cluster.start(node) }
+        cluster.wait(ms: 20_000)
+        #expect(cluster.nodes.allSatisfy { $0.disk.gaps.isEmpty })
+        let reads = (1...3).map { cluster.submit("GET {t}live", at: $0) }
+        cluster.wait(ms: 3000)
+        #expect(reads.allSatisfy { cluster.clients[$0].reply == .bulk(Array("v".utf8)) })
+    }
+
     @Test func `a key that no other replica can read keeps its partition unverified`() throws {
         let (cluster, backup) = try purged(.none)
         let key = ObjectKey(Array("k1".utf8))

@@ -1,5 +1,9 @@
+internal import Causality
+internal import Essentials
+internal import Objects
 internal import PeerProtocol
 internal import Placement
+internal import Records
 
 /// What moving partitions asks of requests that are under way.
 extension Coordinator {
@@ -29,5 +33,31 @@ extension WriteCoordinator {
                 return flight.replicas.positions.overlaps(positions)
             }
         }
+    }
+}
+
+extension [WriteFlight] {
+    /// For each of these unanswered writes, in their order: whether no later write of its key by
+    /// `node` has been answered. Only those may be repeated after a flush; others would take effect
+    /// after a command that followed them.
+    func areLast(by node: NodeNumber, in objects: inout ObjectStore) -> [Bool] {
+        // By key: the dot that the next write backwards must have.
+        var expected: [ObjectKey: Dot] = [:]
+        let backwards = reversed().map { write in
+            guard let dot = (try? Object(decoding: write.record))?.latestDot(of: node) else {
+                return true
+            }
+            let latest =
+                expected[write.key]
+                ?? objects.look(for: write.key).flatMap {
+                    objects.copy(slot: $0).latestDot(of: node)
+                }
+            guard latest.map({ $0.actor != dot.actor || $0.counter <= dot.counter }) ?? true else {
+                return false
+            }
+            expected[write.key] = Dot(actor: dot.actor, counter: Swift.max(dot.counter, 2) - 1)
+            return true
+        }
+        return backwards.reversed()
     }
 }

@@ -561,9 +561,16 @@ struct Coordinator: Sendable {
     mutating func interrupt(
         _ change: Routing.Change, _ endings: inout Endings, _ scope: inout Scope
     ) -> [Arrival] {
-        let written = writes.interrupt(change, &endings, &scope)
+        let written = writes.interrupt(change, &endings, &objects, &scope)
         settle(&scope)
-        return written + reads.interrupt(change, &objects, &scope)
+        return written + reads.interrupt(where: { change.concerns($0.replicas) }, &objects, &scope)
+    }
+
+    /// Takes the commands on these keys that have done nothing yet, in each connection's order.
+    mutating func takeWaiting(where isDue: (Position) -> Bool, _ scope: inout Scope) -> [Arrival] {
+        let contesting = writes.takeContesting(where: isDue)
+        let reading = reads.interrupt(where: { isDue($0.key.position) }, &objects, &scope)
+        return contesting + reading + objects.parked.takeCommands(where: isDue)
     }
 
     mutating func open(_ node: NodeNumber) { reads.open(node) }

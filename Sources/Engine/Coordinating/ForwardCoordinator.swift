@@ -252,6 +252,9 @@ struct ForwardCoordinator: Sendable {
         for id in flights.ids { _ = flights.update(id) { $0.refusedBy = [] } }
     }
 
+    /// This node may become the coordinator of keys whose commands are forwarded now.
+    mutating func expectOwnCoordination() { areLanesOld = !lanes.isEmpty }
+
     // MARK: Late and failed ones
 
     /// The commands whose coordinators may be late, and those whose time is over.

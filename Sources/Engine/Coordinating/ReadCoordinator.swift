@@ -589,8 +589,8 @@ struct ReadCoordinator: Sendable {
 
     /// Ends the reads whose replica sets are no more, and returns their requests.
     mutating func interrupt(
-        _ change: Routing.Change, _ objects: inout ObjectStore, _ scope: inout Scope
+        where isConcerned: (ReadFlight) -> Bool, _ objects: inout ObjectStore, _ scope: inout Scope
     ) -> [Arrival] {
-        table.interrupt(change, &objects, &scope)
+        table.interrupt(where: isConcerned, &objects, &scope)
     }
 }

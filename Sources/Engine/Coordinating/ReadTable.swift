@@ -177,14 +177,14 @@ struct ReadTable: Sendable {
         }
     }
 
-    /// Ends the reads whose replica sets are no more, and returns their requests.
+    /// Ends these reads, and returns their requests.
     mutating func interrupt(
-        _ change: Routing.Change, _ objects: inout ObjectStore, _ scope: inout Scope
+        where isConcerned: (ReadFlight) -> Bool, _ objects: inout ObjectStore, _ scope: inout Scope
     ) -> [Arrival] {
         var interrupted: [Arrival] = []
         for id in flights.ids {
             let isDetached = flights.look(id) { flight in
-                flight.flatMap { change.concerns($0.replicas) ? $0.isDetached : nil }
+                flight.flatMap { isConcerned($0) ? $0.isDetached : nil }
             }
             guard let isDetached else { continue }
             guard !isDetached else {

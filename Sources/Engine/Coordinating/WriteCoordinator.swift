@@ -67,41 +67,6 @@ struct WriteCoordinator: Sendable {
 
     // MARK: The beginning
 
-    /// How many replicas a write needs.
-    private func requirement(
-        _ bounded: Consistency, _ bug: DeliberateBug
-    ) -> WriteQuorum.Requirement {
-        let requirement = WriteQuorum.Requirement(w: bounded.w, pw: bounded.pw, dw: bounded.dw)
-        return bug == .none ? requirement : bug.needs(requirement)
-    }
-
-    /// Refuses a write that cannot succeed, before it is made, and says so.
-    ///
-    /// - Parameter unreached: as `Routing.unreachedPlaces` says.
-    func refuseUnattainable(
-        _ request: Request, _ replicas: ReplicaSet, _ unreached: PlaceSet, _ scope: inout Scope
-    ) -> Bool {
-        guard !unreached.isEmpty else { return false }
-        let fallbacks = replicas.fallbacks.count {
-            $0 == scope.routing.node || scope.routing.canReach($0)
-        }
-        let bug = scope.bug
-        func lack(of places: PlaceSet) -> WriteQuorum.Shortfall? {
-            let reached = places.subtracting(unreached).count
-            return requirement(request.consistency.bounded(by: places.count), bug).shortfall(
-                primaries: reached, fallbacks: min(fallbacks, places.count - reached))
-        }
-        let shortfall = lack(of: PlaceSet(first: replicas.primaries))
-        guard let shortfall = shortfall ?? replicas.nextPrimaries.flatMap(lack) else {
-            return false
-        }
-        scope.counters.quorumFailures += 1
-        let text =
-            "NOQUORUM \(shortfall.stored) of \(shortfall.required) \(shortfall.noun) can be reached"
-        scope.respond(to: request.origin, .error(text))
-        return true
-    }
-
     /// Sends a write that was made to the other replicas, and answers its client when enough have
     /// it. Returns its number, and whether others have to wait for what becomes of it; nil where
     /// this is the only replica.
@@ -438,6 +403,15 @@ struct WriteCoordinator: Sendable {
 
     mutating func takeWaiting(for id: UInt64) -> [Arrival] { contests.take(for: id) }
 
+    /// The same for all overwrites of these keys.
+    mutating func takeContesting(where isDue: (Position) -> Bool) -> [Arrival] {
+        guard contests.count > 0 else { return [] }
+        return flights.ids.flatMap { id in
+            let isConcerned = flights.look(id) { $0.map { isDue($0.key.position) } ?? false }
+            return isConcerned ? contests.take(for: id) : []
+        }
+    }
+
     /// Gives up those whose time is over before the overwrite's.
     private mutating func expireContest(of id: UInt64, _ scope: inout Scope) {
         guard contests.isDue(id, nowNs: scope.now.monotonicNs) else { return }
@@ -554,7 +528,8 @@ struct WriteCoordinator: Sendable {
     /// nothing, or whose writes a flush drops everywhere. What others may have missed stays to be
     /// told (`Endings`).
     mutating func interrupt(
-        _ change: Routing.Change, _ endings: inout Endings, _ scope: inout Scope
+        _ change: Routing.Change, _ endings: inout Endings, _ objects: inout ObjectStore,
+        _ scope: inout Scope
     ) -> [Arrival] {
         var waiting: [Arrival] = []
         var written: [WriteFlight] = []
@@ -576,7 +551,10 @@ struct WriteCoordinator: Sendable {
             written.append(flight)
         }
         written.sort { $0.order < $1.order }
-        return written.flatMap { undo($0, isDropped: change.isFlush, &scope) } + waiting
+        let isLast = change.isFlush ? written.areLast(by: scope.routing.node, in: &objects) : []
+        return written.indices.flatMap { index in
+            undo(written[index], isDropped: change.isFlush && isLast[index], &scope)
+        } + waiting
     }
 
     /// Returns the command that has made a write which is dropped everywhere, and the reads behind

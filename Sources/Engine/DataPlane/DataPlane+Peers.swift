@@ -130,8 +130,8 @@ extension DataPlane {
             }
             return keeper.carryOut(.check(link, id: id, fingerprint: fingerprint), key, &scope)
         }
-        if replicas.hasGap, event.isCheck, let refusal = healer.refusal(ofCheck: id, replicas) {
-            return scope.refuse(id, refusal, link)
+        if replicas.hasGap, event.isCheck, let why = healer.refusal(ofCheck: id, replicas, scope) {
+            return scope.refuse(id, why, link)
         }
         guard let slot = intake.coordinator.objects.find(key, &scope) else {
             guard patienceMs > 0 else { return scope.dropLate(id, link) }

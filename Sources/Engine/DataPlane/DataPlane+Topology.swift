@@ -22,7 +22,7 @@ extension DataPlane {
             healer.split(split, &scope)
         }
         let change = scope.routing.adopt(topology, givesEarly: scope.bug == .dropsWhileRead)
-        if change.isMove { intake.noteOtherCoordinators() }
+        if change.isMove { intake.followMove(change, &keeper, &scope) }
         if !change.isEmpty {
             let interrupted = interrupt(change)
             if change.isFlush {
@@ -55,7 +55,7 @@ extension DataPlane {
     /// Ends what the change concerns, and returns the commands that have done nothing, in an order
     /// that keeps those of a connection on a key. Those that others coordinate go on: nobody but
     /// they knows what becomes of them.
-    private mutating func interrupt(_ change: Routing.Change) -> [Arrival] {
+    mutating func interrupt(_ change: Routing.Change) -> [Arrival] {
         scope.dots.endStandIns()
         if change.isFlush { receiver.refuseAll(&scope) }
         deliverer.interrupt(change)

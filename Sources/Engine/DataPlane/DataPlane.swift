@@ -232,6 +232,8 @@ public struct DataPlane: Sendable {
             inquiries.note(id, scope.routing.node, hints: kept, &scope)
         case .healing(let errand):
             healer.carryOut(errand, &keeper, &intake.coordinator.objects, &scope)
+        case .gapsOpened(let partitions):
+            intake.resume(interrupt(scope.routing.change(of: partitions)), &keeper, &scope)
         case .restore(let key): intake.coordinator.objects.restore(key, &scope)
         case .settleStamps(let key): intake.coordinator.objects.settleStamps(of: key, &scope)
         case .begin(let request): intake.begin(request, &keeper, &scope)

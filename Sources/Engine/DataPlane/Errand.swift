@@ -21,6 +21,8 @@ enum Errand: Sendable {
     case hintsKnown(ObjectKey, token: UInt64)
     case hintsUnknown(ObjectKey, token: UInt64, PeerMessage.Refusal)
     case healing(HealingErrand)
+    /// These partitions have become unverified: other nodes coordinate their commands.
+    case gapsOpened([PartitionID])
     /// The key's record is damaged on the disk.
     case restore(ObjectKey)
     /// The key's record has stamps that no clock can have given.

@@ -42,7 +42,7 @@ extension Healer {
             }
             partitions.removeAll { scope.routing.others(of: $0).isEmpty }
         }
-        scope.routing.open(partitions)
+        scope.openGaps(partitions)
         objects.mayHoldOthers = true
         exchanges.fill(partitions, scope.now.monotonicNs)
         freshness.begin(partitions, &exchanges, objects.trees.whole, &scope)
@@ -139,12 +139,14 @@ extension Healer {
     }
 
     /// Why a partition with a gap does not answer a check; nil if it does.
-    func refusal(ofCheck id: UInt64, _ replicas: ReplicaSet) -> PeerMessage.Refusal? {
+    func refusal(
+        ofCheck id: UInt64, _ replicas: ReplicaSet, _ scope: Scope
+    ) -> PeerMessage.Refusal? {
         let mayBePast = exchanges.mayBePast(replicas.partition)
         return switch QuestionKind(of: id) {
         case nil: .unreadable
-        // What is missing here was not purged.
-        case .past: .late
+        // What an old directory lacks was not purged, and what it has may have been.
+        case .past: scope.routing.gaps.hasOnlyMissedPurge(replicas.partition) ? nil : .late
         // A replica with a damaged copy gets what there is, or each would wait for the other. Until
         // then it must not take this copy for lost.
         case .rescue: mayBePast ? .late : nil

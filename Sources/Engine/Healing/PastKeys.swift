@@ -12,7 +12,9 @@ internal import Records
 /// is merged is one step: nothing is missing in between that only this replica has.
 ///
 /// A lead that cannot read its record says nothing about the key, so the next lead is asked. If
-/// none can read it, the key stays as it is and the partition stays unverified.
+/// none can read it, nothing of the key is dropped. It is kept if it has no value older than the
+/// watermark, or if a witness knows those values: another replica whose directory is not in doubt,
+/// and which has therefore seen every deletion. Otherwise the partition stays unverified.
 ///
 /// Confined to its shard.
 struct PastKeys: Sendable {
@@ -20,13 +22,16 @@ struct PastKeys: Sendable {
         let id: UInt64
         let exchange: UInt64
         let key: ObjectKey
-        /// The first is the one that was asked. Never empty.
+        /// Those not yet found unable to answer, or the last. Never empty.
         var leads: [Lead]
+        /// Those not yet found unable to answer; nil while leads are asked.
+        var witnesses: [NodeNumber]?
         let deadlineNs: UInt64
         /// What the other one holds, once it has answered.
         var answer: [UInt8] = []
 
         var lead: Lead { leads[0] }
+        var asked: NodeNumber { witnesses?.first ?? lead.peer }
     }
 
     private static let patienceMs: UInt32 = 5000
@@ -59,15 +64,15 @@ struct PastKeys: Sendable {
             id: question.id, key: PeerKey(question.key), fingerprint: KeyInquiries.fingerprint,
             patienceMs: Self.patienceMs)
         scope.pacer.spend(Pacer.recordCost)
-        scope.send(check, to: question.lead.peer, about: scope.routing.replicas(of: question.key))
+        scope.send(check, to: question.asked, about: scope.routing.replicas(of: question.key))
     }
 
-    /// The lead has answered.
+    /// A lead or a witness has answered.
     mutating func note(
         _ id: UInt64, _ answer: PeerMessage, from node: NodeNumber, _ objects: inout ObjectStore,
         _ scope: inout Scope
     ) {
-        guard let index = index(of: id), questions[index].lead.peer == node else { return }
+        guard let index = index(of: id), questions[index].asked == node else { return }
         if case .differs(_, let record) = answer {
             questions[index].answer = record
             return goOn(id, &objects, &scope)
@@ -76,11 +81,20 @@ struct PastKeys: Sendable {
         if isUnreadable, scope.bug == .takesUnreadableForKept {
             return end(id, isDone: true, &scope)
         }
-        guard questions[index].leads.count > 1 else {
-            if isUnreadable { scope.counters.undecidedKeys += 1 }
+        if questions[index].witnesses != nil {
+            questions[index].witnesses?.removeFirst()
+        } else if questions[index].leads.count > 1 {
+            questions[index].leads.removeFirst()
+        } else if isUnreadable {
+            let replicas = scope.routing.replicas(of: questions[index].key)
+            let routing = scope.routing
+            questions[index].witnesses = replicas.nodes[..<replicas.primaries].filter {
+                $0 != node && $0 != routing.node && routing.canReach($0)
+            }
+        } else {
             return end(id, isDone: false, &scope)
         }
-        questions[index].leads.removeFirst()
+        if questions[index].witnesses == [] { return goOn(id, &objects, &scope) }
         ask(questions[index], &scope)
     }
 
@@ -93,10 +107,20 @@ struct PastKeys: Sendable {
             }
             return
         }
-        let record = question.answer
-        guard let theirs = record.isEmpty ? Object() : try? Object(decoding: record) else {
+        var record = question.answer
+        guard var theirs = record.isEmpty ? Object() : try? Object(decoding: record) else {
             scope.counters.corruptRecords += 1
             return end(id, isDone: false, &scope)
+        }
+        if question.witnesses != nil {
+            var own = objects.copy(slot: slot)
+            let partition = scope.routing.partition(of: question.key)
+            let cutMs = max(question.lead.cutMs, scope.routing.gaps.cutMs(of: partition))
+            if own.hasValue, own.forgetEntries(untilMs: cutMs, notIn: theirs.context) {
+                scope.counters.undecidedKeys += 1
+                return end(id, isDone: false, &scope)
+            }
+            if objects.leaveOutPurged(of: &theirs, slot: slot, scope) { record = theirs.encoded() }
         }
         let isDone = objects.settlePast(
             slot: slot, cutMs: question.lead.cutMs, theirs, record, &scope)
@@ -117,7 +141,7 @@ struct PastKeys: Sendable {
 
     /// The node cannot be reached any more.
     mutating func noteLost(_ node: NodeNumber, _ scope: inout Scope) {
-        endAll(where: { $0.lead.peer == node }, &scope)
+        endAll(where: { $0.lead.peer == node || $0.asked == node }, &scope)
     }
 
     private mutating func endAll(where isOver: (Question) -> Bool, _ scope: inout Scope) {

@@ -37,7 +37,7 @@ extension Intake {
             return scope.refuse(request, .error(text), .unreadable)
         }
         guard !scope.isFull else { return scope.turnAway(request) }
-        forward(request, &scope)
+        forwardUntilVerified(request, &scope)
     }
 
     /// Whether there is no primary to hand the command to, nor one of its connection on its key

@@ -219,6 +219,12 @@ struct Intake: Sendable {
         forwards.forward(request, &scope)
     }
 
+    /// Once the partition is verified, later commands of the connection must not overtake it.
+    mutating func forwardUntilVerified(_ request: Request, _ scope: inout Scope) {
+        forwards.forward(request, &scope)
+        forwards.expectOwnCoordination()
+    }
+
     // MARK: Turns
 
     /// Whether what was read for a command that waited is to wait for another pass.
@@ -487,6 +493,22 @@ struct Intake: Sendable {
 
     /// Others may coordinate keys from now on, or this node: commands keep their order.
     mutating func noteOtherCoordinators() { forwards.placementChanged() }
+
+    /// The same for a step of a move. Where this node is no primary any more, new commands are
+    /// forwarded, so those that wait here are forwarded first. Writes in flight go on, and so do
+    /// transactions, behind which new commands wait anyway.
+    mutating func followMove(
+        _ change: Routing.Change, _ keeper: inout HintKeeper, _ scope: inout Scope
+    ) {
+        noteOtherCoordinators()
+        guard !change.demoted.isEmpty else { return }
+        let demoted = scope.routing.change(of: change.demoted)
+        let isDue = { [transactions] (position: Position) in
+            demoted.concerns(position) && !transactions.holds(position.slot)
+        }
+        let waiting = coordinator.takeWaiting(where: isDue, &scope) + heavy.takeAll(where: isDue)
+        resume(waiting, &keeper, &scope)
+    }
 
     /// Begins anew what was interrupted: as much as one pass may, and the rest in later ones.
     mutating func resume(

@@ -57,6 +57,9 @@ struct Gaps: Sendable {
         contains(partition) && currency != .assumedAlone
     }
 
+    /// Whether the partition has a gap although the directory is not in doubt.
+    func hasOnlyMissedPurge(_ partition: PartitionID) -> Bool { gaps[partition]?.source != nil }
+
     /// - Parameter source: the one replica to compare with; nil for all.
     mutating func open(_ partition: PartitionID, source: NodeNumber? = nil) {
         gaps[partition] = Gap(source: source)
@@ -105,6 +108,15 @@ struct Gaps: Sendable {
 }
 
 extension Scope {
+    /// Marks partitions as unverified. Commands that wait here are forwarded before any that come
+    /// later, so that a connection's order is kept.
+    ///
+    /// - Parameter source: the one replica to compare with; nil for all.
+    mutating func openGaps(_ partitions: [PartitionID], source: NodeNumber? = nil) {
+        routing.open(partitions, source: source)
+        errands.append(.gapsOpened(partitions))
+    }
+
     /// Records on disk that the partition has a gap, or that it has none any more.
     mutating func storeGap(of partition: PartitionID, isOpen: Bool) {
         let key = NodeFactKey.gap(routing.partitioning.name(of: partition))

@@ -90,6 +90,9 @@ struct Routing: Sendable {
         var given: [PartitionID] = []
         /// Partitions whose keys this node is to keep, and did not. Ascending.
         var taken: [PartitionID] = []
+        /// Partitions that this node still stores, and of which it may have ceased to coordinate
+        /// some keys. The change does not concern them otherwise.
+        var demoted: [PartitionID] = []
         /// Whether it is to keep more keys of a partition that it has, or fewer.
         var widens = false
         var narrows = false
@@ -141,12 +144,22 @@ struct Routing: Sendable {
         let partial = topology.transfers.filter {
             $0.kind != .whole && $0 != transfer(of: $0.partition)
         }
+        let demoted = topology.transfers.filter { next in
+            guard !isChanged[next.partition.index], next != transfer(of: next.partition),
+                let place = table.replicas(of: next.partition).enumerated().first(where: {
+                    $0.element == node
+                })?.offset
+            else { return false }
+            return next.leaver == node
+                || !after.replicas(of: next.partition).prefix(place + 1).contains(node)
+        }.map(\.partition)
         let departedCount = departed.count
         departed = topology.departed
         let change = Change(
             isFlush: stamp > flushStamp, isEmpty: !isChanged.contains(true),
             partitioning: after.partitioning, partitions: isChanged,
             isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken,
+            demoted: demoted,
             widens: partial.contains { $0.stage == .announced && $0.newcomer == node },
             narrows: partial.contains { $0.stage == .dropping && $0.leaver == node },
             hasDepartures: departed.count > departedCount)
@@ -170,6 +183,15 @@ struct Routing: Sendable {
         Change(
             isFlush: false, isEmpty: false, partitioning: partitioning,
             partitions: Array(repeating: true, count: partitioning.count))
+    }
+
+    /// The same for some partitions.
+    func change(of partitions: [PartitionID]) -> Change {
+        var concerned = Array(repeating: false, count: partitioning.count)
+        for partition in partitions { concerned[partition.index] = true }
+        return Change(
+            isFlush: false, isEmpty: partitions.isEmpty, partitioning: partitioning,
+            partitions: concerned)
     }
 
     // MARK: Who holds what

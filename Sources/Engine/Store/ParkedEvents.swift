@@ -166,6 +166,27 @@ struct ParkedEvents: Sendable {
         return concerned.flatMap(\.value.waiters)
     }
 
+    /// Takes only the commands that wait for these keys. Other events go on waiting.
+    mutating func takeCommands(where isConcerned: (Position) -> Bool) -> [Arrival] {
+        let concerned = waiting.sorted { $0.value.token < $1.value.token }
+            .filter { isConcerned(Position(of: $0.key.bytes)) }
+        var commands: [Arrival] = []
+        for (key, waiters) in concerned {
+            var rest: [Waiter] = []
+            for waiter in waiters.waiters {
+                guard case .request(let request) = waiter.event else {
+                    rest.append(waiter)
+                    continue
+                }
+                forget(waiter)
+                commands.append(Arrival(request: request, atNs: waiter.sinceNs))
+            }
+            waiting[key]?.waiters = rest
+            if rest.isEmpty { (waiting[key], keys[waiters.token]) = (nil, nil) }
+        }
+        return commands
+    }
+
     private mutating func forget(_ waiter: Waiter) {
         count -= 1
         if waiter.event.isCovering { coveringCount -= 1 }

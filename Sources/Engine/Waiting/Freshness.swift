@@ -118,7 +118,7 @@ struct Freshness: Sendable {
             guard scope.dots.isClockSound, !hasGap else { return }
         } else if let cutMs, scope.routing.mayLead(node, partition) {
             if !hasGap {
-                scope.routing.open([partition], source: node)
+                scope.openGaps([partition], source: node)
                 scope.storeGap(of: partition, isOpen: true)
             }
             scope.routing.gaps.noteCut(cutMs, of: partition)
