@@ -27,8 +27,23 @@ enum RegressionSeeds {
         113_799_475,
         // The check of a last copy was not repeated, and its move never ended.
         113_799_699,
-        // Checkers were wrong about RESTORE after a flush, and the period of anti-entropy.
-        113_799_572, 113_799_516,
+        // Two replicas that had missed a purge waited for a corrupt third, and it for them.
+        638_428_735,
+        // An overwrite that a read had shown was ranked above a value that had arrived later.
+        113_799_170,
+        // Checkers were wrong about RESTORE after a flush, the period of anti-entropy, and a lost
+        // write that a backup still had.
+        113_799_572, 113_799_979, 638_428_347, 113_799_516, 638_428_435,
+        700_000_822,
+        // A key with two corrupt copies was never repaired.
+        113_799_919, 700_001_353,
+        // A command overtook those of its connection when their node ceased to be a primary.
+        700_000_886,
+        // A write was repeated after a flush, behind a later one.
+        700_001_171,
+        // Checkers judged an unverified replica, and a tree that had yet to be counted again. The
+        // driver took a majority of the voters.
+        700_000_837, 700_000_223, 700_001_096,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
         // between two replies, a hint for a lost member, a restored single node, a purge and a
         // store in one event, and a backup taken while a partition was streamed.

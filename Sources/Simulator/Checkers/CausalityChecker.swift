@@ -34,6 +34,10 @@ final class CausalityChecker: Checker {
             for other in registers where other.dot != one.dot {
                 cases += 1
                 guard scene.hasSeen(one.dot, other.dot, of: key) == true else { continue }
+                // It takes from hints only what is newer than the watermark, and serves nothing.
+                guard !scene.isUnverified(key, on: node) else {
+                    return scene.excuse(self, "unverified")
+                }
                 let name = scene.cluster[node].name
                 let text = "stores \(other.dot) beside \(one.dot), which has seen it"
                 scene.fail(self, "\(Text.show(key.bytes)): \(name) \(text)")

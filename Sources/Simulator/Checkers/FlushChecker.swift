@@ -75,17 +75,18 @@ final class FlushChecker: Checker {
         guard let confirmed, confirmed.stamp <= stamp,
             let value = scene.cluster.ledger.fact(key, entry.dot)?.value
         else { return false }
-        return wasAcknowledged(value, beforeNs: confirmed.beganNs, scene)
+        return wasAcknowledged(value, key, beforeNs: confirmed.beganNs, scene)
     }
 
-    private func wasAcknowledged(_ value: [UInt8], beforeNs timeNs: UInt64, _ scene: Scene) -> Bool
-    {
+    private func wasAcknowledged(
+        _ value: [UInt8], _ key: ObjectKey, beforeNs timeNs: UInt64, _ scene: Scene
+    ) -> Bool {
         guard let writer = scene.history.writer(of: value), writer.isAcknowledged else {
             return false
         }
-        // RESTORE writes the same bytes anew.
+        // RESTORE writes the same bytes anew, also to another key.
         return (writer.endedNs ?? .max) < timeNs
-            && !scene.history.operations(on: writer.key).contains {
+            && !scene.history.operations(on: key).contains {
                 $0.name == "RESTORE" && ($0.endedNs ?? .max) >= timeNs
                     && scene.cluster.clients[$0.number].words.contains { $0.contains(value) }
             }
@@ -114,7 +115,7 @@ final class FlushChecker: Checker {
         _ value: [UInt8], _ key: ObjectKey, by flush: Told, _ scene: Scene
     ) -> Bool {
         // Whatever its stamp, if it was acknowledged before the flush was asked for.
-        if wasAcknowledged(value, beforeNs: flush.beganNs, scene) { return true }
+        if wasAcknowledged(value, key, beforeNs: flush.beganNs, scene) { return true }
         let ledger = scene.cluster.ledger
         let dots = ledger.dots(of: value, key)
         return !dots.isEmpty

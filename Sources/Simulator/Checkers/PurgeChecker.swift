@@ -23,8 +23,7 @@ final class PurgeChecker: Checker {
     private func check(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         guard let grave = scene.cluster.graves[key] else { return }
         // What it has there nobody is told before it was compared.
-        let shards = scene.cluster[node].process?.shards ?? []
-        guard !shards.contains(where: { $0.plane.healing.hasGap(at: key.position) }) else { return }
+        guard !scene.isUnverified(key, on: node) else { return }
         cases += 1
         // The tombstone itself may, where a replica was away.
         let returned = object.entries.first { entry in
@@ -44,5 +43,12 @@ final class PurgeChecker: Checker {
         }
         let name = scene.cluster[node].name
         scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")
+    }
+}
+
+extension Scene {
+    func isUnverified(_ key: ObjectKey, on node: Int) -> Bool {
+        let shards = cluster[node].process?.shards ?? []
+        return shards.contains { $0.plane.healing.hasGap(at: key.position) }
     }
 }

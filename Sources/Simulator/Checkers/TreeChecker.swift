@@ -12,10 +12,10 @@ final class TreeChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
-        case .started(let node): check(node, scene)
+        case .started(let node): check(node, isHealed: false, scene)
         case .healed, .changed:
             for node in scene.cluster.nodes {
-                check(node.index, scene)
+                check(node.index, isHealed: true, scene)
                 checkScrubs(node, scene)
             }
         default: break
@@ -31,8 +31,13 @@ final class TreeChecker: Checker {
         scene.fail(self, "\(node.name) has corrected \(corrected) leaves")
     }
 
-    private func check(_ index: Int, _ scene: Scene) {
+    private func check(_ index: Int, isHealed: Bool, _ scene: Scene) {
         check(index, nil, scene)
+        // The first count of a share's tree cannot notice that a cached record is lost. Overwriting
+        // that leaves a wrong leaf, until a comparison has the partition counted again.
+        guard isHealed || !scene.damage.hasCorruption(on: index) else {
+            return scene.excuse(self, "trees of shares beside corruption")
+        }
         guard let counts = scene.cluster[index].disk.facts.topology?.tiers.stored else { return }
         for share in counts.levels.compactMap(counts.share) { check(index, share, scene) }
     }
@@ -65,10 +70,12 @@ final class TreeChecker: Checker {
             cases += 1
             let (tree, data) = (found[partition.index], sums[partition.index])
             if !tree.hasSums(of: data) {
-                scene.fail(
-                    self,
-                    "partition \(partition) of \(cluster[index].name): its tree has "
-                        + "\(tree.total), the disk \(data.total)")
+                let leaves = (0..<Segments.count(of: partitioning, scale: tree.scale))
+                    .filter { tree[$0] != data[$0] }.prefix(4)
+                    .map { "leaf \($0) is \(tree[$0]) for \(data[$0])" }
+                let whose = share == nil ? "" : "a share of "
+                let name = "\(whose)partition \(partition) of \(cluster[index].name)"
+                scene.fail(self, "\(name): \(leaves.joined(separator: ", "))")
             }
         }
     }

@@ -196,8 +196,8 @@ final class FaultMaker {
         guard cluster[node].isRunning, !cluster[node].isPaused else { return false }
         switch fault {
         // A restored voter waits for the answers of all others.
-        case .diskPutBack where scene.losses.isMemberLost,
-            .copiedDisks where scene.losses.isMemberLost:
+        case .diskPutBack where !scene.losses.mayRestore,
+            .copiedDisks where !scene.losses.mayRestore:
             return false
         case .pause, .longPause:
             cluster.pause(node)

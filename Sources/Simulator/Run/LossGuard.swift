@@ -24,6 +24,23 @@ struct LossGuard {
         return true
     }
 
+    /// Whether all whom a restored voter has to ask will answer. One whose removal is in some log
+    /// may exit before the two voters that remain learn that the removal is committed.
+    var mayRestore: Bool {
+        guard !isMemberLost else { return false }
+        let electorates = cluster.members.compactMap {
+            cluster.governance.status(of: $0.index)?.voters
+        }
+        guard electorates.contains(where: { $0.count <= 2 }) else { return true }
+        return !cluster.members.contains { member in
+            guard let topology = member.disk.facts.topology else { return false }
+            return topology.members.contains { listed in
+                listed.isLeaving
+                    || cluster.nodes.contains { $0.isRetired && $0.number == listed.number }
+            }
+        }
+    }
+
     /// Whether the other members have a readable copy of every key, and a majority of sure voters.
     var mayLoseMember: Bool {
         !mayHaveSingleCopies && cluster.members.count > 3

@@ -1,7 +1,9 @@
+internal import Causality
 internal import Commands
 internal import Engine
 internal import Essentials
 internal import Membership
+internal import Objects
 internal import RESP
 internal import Records
 
@@ -26,6 +28,8 @@ final class RestoreDrill {
     private let purges: () -> Bool
     /// The keys whose state is known: a value, or nil.
     private var expected: [(key: ObjectKey, value: [UInt8]?)] = []
+    /// All writes that the replicas knew of when the drill had written the key. Looked up.
+    private var superseded: [ObjectKey: CausalContext] = [:]
     private var serial = 0
     private(set) var made = Tally()
 
@@ -174,7 +178,9 @@ final class RestoreDrill {
                 value.map { [Array("SET".utf8), key.bytes, $0] } ?? [Array("DEL".utf8), key.bytes]
             expected.removeAll { $0.key == key }
             let reply = call(words, at: node, replicas: w ?? majority(of: key))
-            if reply?.isFailure == false { expected.append((key, value)) }
+            guard reply?.isFailure == false else { continue }
+            expected.append((key, value))
+            superseded[key] = knownAnywhere(key).context
         }
     }
 
@@ -192,7 +198,16 @@ final class RestoreDrill {
     private func readAll() {
         for (key, value) in expected where isGoing {
             guard let node = running.randomElement(using: &random) else { return }
-            let reply = call([Array("GET".utf8), key.bytes], at: node, replicas: .max)
+            let words = [Array("GET".utf8), key.bytes]
+            // Where several copies are corrupt, the first read fails and has them repaired.
+            let corrupt = cluster.replicas(of: key).count { holder in
+                cluster[holder].disk.records[key].map { !Disk.isReadable($0) } ?? false
+            }
+            if corrupt > 1 {
+                _ = call(words, at: node, replicas: .max)
+                cluster.wait(ms: 1000)
+            }
+            let reply = call(words, at: node, replicas: .max)
             guard let reply, !reply.isFailure else {
                 let text = "\(Text.show(key.bytes)) after a restore: \(String(describing: reply))"
                 return scene.fail(.everythingWorksAgain, text)
@@ -206,10 +221,34 @@ final class RestoreDrill {
     ) {
         made.add("reads after a restore")
         guard reply != value.map({ .bulk($0) }) ?? .null else { return }
+        guard !hasRegainedLostWrite(key, beside: value) else {
+            return made.add("a lost write restored from a backup")
+        }
         let (name, wanted) = (cluster[node].name, value.map { Text.show($0) } ?? "nothing")
         scene.fail(
             rule, "\(Text.show(key.bytes)) after a restore: \(name) answers \(reply), not \(wanted)"
         )
+    }
+
+    /// Whether the backup had a write that every replica had lost before the drill, which could
+    /// therefore not supersede it.
+    private func hasRegainedLostWrite(_ key: ObjectKey, beside value: [UInt8]?) -> Bool {
+        let object = knownAnywhere(key)
+        let own = value.map { cluster.ledger.dots(of: $0, key) }
+        guard own?.contains(where: object.context.contains) ?? true else { return false }
+        return object.entries.contains { entry in
+            superseded[key]?.contains(entry.dot) == false
+                && entry.stamp.rawValue > scene.confirmedFlush
+        }
+    }
+
+    /// The merge of all that the key's replicas have, or have purged.
+    private func knownAnywhere(_ key: ObjectKey) -> Object {
+        var all = Object()
+        for node in cluster.replicas(of: key) {
+            if let object = cluster.known(key, by: node) { _ = all.merge(object) }
+        }
+        return all
     }
 
     private func majority(of key: ObjectKey) -> Int { cluster.replicas(of: key).count / 2 + 1 }
