@@ -39,6 +39,8 @@ enum RegressionSeeds {
         113_799_919, 700_001_353,
         // A command overtook those of its connection when their node ceased to be a primary.
         700_000_886,
+        // A checker took the retirement of a former member's actors for a loss.
+        720_000_938,
         // A write was repeated after a flush, behind a later one.
         700_001_171,
         // Checkers judged an unverified replica, and a tree that had yet to be counted again. The

@@ -1,5 +1,6 @@
 internal import Causality
 internal import Engine
+internal import Essentials
 internal import Objects
 internal import Placement
 internal import Records
@@ -45,9 +46,12 @@ final class RemovalChecker: Checker {
         let holding = Copy(node: node, key: key)
         defer { latest[holding] = object }
         let stored = scene.cluster[node].disk.records[key]
-        guard let before = latest[holding] ?? stored.flatMap({ try? Object(decoding: $0) }) else {
+        guard var before = latest[holding] ?? stored.flatMap({ try? Object(decoding: $0) }) else {
             return
         }
+        // A client's context can bring back the actors of a former member, which are retired again.
+        let departed = Set(scene.cluster.nodes.filter(\.isRetired).map(\.number))
+        before.retire(before.idleActors(of: departed))
         let name = scene.cluster[node].name
         if !object.context.includes(before.context) {
             guard scene.damage.nodeCount(key) == 0 else {
