@@ -55,16 +55,32 @@ public enum CommandLineTool {
         }
     }
 
-    /// Writes the whole text, unless the reader has gone away.
+    /// Writes the whole text, unless the reader has gone away. Any other failure to write to the
+    /// standard output ends the program with status 1.
     public static func write(_ text: String, to stream: Stream = .output) {
         var rest = Array(text.utf8)[...]
         while !rest.isEmpty {
             let count = unsafe rest.withUnsafeBytes {
                 unsafe Glibc.write(stream.rawValue, $0.baseAddress, $0.count)
             }
-            // A reader that went away, such as `head`, wants no more.
-            guard count > 0 || errno == EINTR else { return }
-            rest = rest.dropFirst(max(0, count))
+            let code = errno
+            if count > 0 {
+                rest = rest.dropFirst(count)
+            } else if code == EAGAIN {
+                var wanted = pollfd(fd: stream.rawValue, events: Int16(POLLOUT), revents: 0)
+                _ = unsafe poll(&wanted, 1, -1)
+            } else if code != EINTR {
+                // A reader that went away, such as `head`, wants no more.
+                if stream == .output, code != EPIPE { exitForLostOutput(code) }
+                return
+            }
         }
+    }
+
+    private static func exitForLostOutput(_ code: Int32) -> Never {
+        let name = ProgramArguments.all.first?.split(separator: "/").last ?? "martlet"
+        let reason = unsafe String(cString: strerror(code))
+        write("\(name): cannot write to the standard output: \(reason)\n", to: .error)
+        exit(ExitStatus.failed.rawValue)
     }
 }

@@ -30,6 +30,16 @@ extension ClusterScenarios.DumpInputScenarios {
             ])
     }
 
+    @Test func `output that cannot be written fails the tools`() throws {
+        let node = try makeDumps()
+        let control = "\(Server.program)ctl --admin \(node.place.admin.text)"
+        for line in ["dump list a", "dump import b", "dump --version", control + " status"] {
+            let run = try shell(line + " >/dev/full; echo $?", node)
+            #expect(run.output == "1\n", "\(line)")
+            #expect(run.errors.contains("standard output: No space left"), "\(run.errors)")
+        }
+    }
+
     @Test func `concatenated and compressed dumps are imported whole`() throws {
         let node = try makeDumps()
         for line in [
