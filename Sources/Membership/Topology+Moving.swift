@@ -42,6 +42,12 @@ extension Topology {
         return activeMembers.filter { parties.contains($0.number) || $0.isLeaving }.map(\.number)
     }
 
+    /// The transfers that the plan still wants to complete.
+    public var wantedTransfers: [Transfer] {
+        guard let next = tiers.next else { return transfers.filter { !isUnwanted($0) } }
+        return isWithdrawing(from: next) ? [] : transfers
+    }
+
     /// The replicas that the placement names once the transfer's newcomer is read.
     func row(after transfer: Transfer) -> [NodeNumber] {
         var row = Array(placement.replicas(of: transfer.partition))
