@@ -1,6 +1,7 @@
 #include "files.h"
 
 #include <algorithm>
+#include <array>
 #include <cerrno>
 #include <cstring>
 #include <memory>
@@ -9,6 +10,7 @@
 #include <string>
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
@@ -121,6 +123,28 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   const uint64_t size_;
 };
 
+// The checksum in the header of a log fragment: CRC-32C, masked.
+uint32_t LogChecksum(const uint8_t *bytes, size_t size) {
+  static const auto table = [] {
+    std::array<uint32_t, 256> all{};
+    for (uint32_t index = 0; index < all.size(); ++index) {
+      uint32_t crc = index;
+      for (int bit = 0; bit < 8; ++bit) crc = crc >> 1 ^ (crc & 1 ? 0x82F63B78 : 0);
+      all[index] = crc;
+    }
+    return all;
+  }();
+  uint32_t crc = ~0u;
+  for (size_t index = 0; index < size; ++index) crc = crc >> 8 ^ table[(crc ^ bytes[index]) & 0xFF];
+  return (~crc >> 15 | ~crc << 17) + 0xA282EAD8;
+}
+
+// A write-ahead log in which unreadable pages are zeros.
+//
+// The log consists of blocks, and a record that does not fit is cut into fragments, each with a
+// header: checksum (4 bytes), size (2), type (1). When RocksDB 7.8 skips a record of which it has
+// read the first fragment, it keeps that in a running hash, and gives up on the whole log at the
+// next fragmented record. So the first fragment of such a record is hidden as well.
 class LenientLog final : public rocksdb::FSSequentialFile {
  public:
   LenientLog(std::unique_ptr<rocksdb::FSRandomAccessFile> file, uint64_t size)
@@ -129,13 +153,9 @@ class LenientLog final : public rocksdb::FSSequentialFile {
   IOStatus Read(size_t size, const IOOptions &options, Slice *result, char *scratch,
                 IODebugContext *) override {
     size = std::min<uint64_t>(size, size_ - offset_);
-    for (size_t done = 0; done < size; done += kPage) {
-      const size_t count = std::min(kPage, size - done);
-      Slice page;
-      const IOStatus status =
-          file_->Read(offset_ + done, count, options, &page, scratch + done, nullptr);
-      if (!status.ok() || page.size() != count) memset(scratch + done, 0, count);
-    }
+    auto *bytes = reinterpret_cast<uint8_t *>(scratch);
+    ReadPages(offset_, size, options, bytes);
+    if (size == kBlock && offset_ % kBlock == 0) HideBrokenRecord(options, bytes);
     offset_ += size;
     *result = Slice(scratch, size);
     return IOStatus::OK();
@@ -148,6 +168,45 @@ class LenientLog final : public rocksdb::FSSequentialFile {
 
  private:
   static constexpr size_t kPage = 4096;
+  static constexpr size_t kBlock = 32768;
+  static constexpr size_t kHeader = 7;
+  enum FragmentType : uint8_t { kFirst = 2, kMiddle = 3, kLast = 4 };
+
+  static size_t SizeOf(const uint8_t *header) { return header[4] | header[5] << 8; }
+
+  void ReadPages(uint64_t offset, size_t size, const IOOptions &options, uint8_t *bytes) const {
+    for (size_t done = 0; done < size; done += kPage) {
+      const size_t count = std::min(kPage, size - done);
+      Slice page;
+      const IOStatus status = file_->Read(offset + done, count, options, &page,
+                                          reinterpret_cast<char *>(bytes + done), nullptr);
+      if (!status.ok() || page.size() != count) memset(bytes + done, 0, count);
+    }
+  }
+
+  // A header of zeros makes RocksDB skip the rest of the block, which is just this fragment.
+  void HideBrokenRecord(const IOOptions &options, uint8_t *block) const {
+    for (size_t at = 0; at + kHeader <= kBlock; at += kHeader + SizeOf(block + at)) {
+      if (block[at + 6] != kFirst) continue;
+      if (!IsCompleted(offset_ + kBlock, options)) memset(block + at, 0, kHeader);
+      return;
+    }
+  }
+
+  // Whether the rest of a record follows intact from this block on.
+  bool IsCompleted(uint64_t offset, const IOOptions &options) const {
+    std::vector<uint8_t> block(kBlock);
+    for (; offset + kHeader <= size_; offset += kBlock) {
+      const size_t size = std::min<uint64_t>(kBlock, size_ - offset);
+      ReadPages(offset, size, options, block.data());
+      const size_t length = SizeOf(block.data());
+      uint32_t stored = 0;
+      for (int index = 3; index >= 0; --index) stored = stored << 8 | block[index];
+      if (kHeader + length > size || stored != LogChecksum(&block[6], length + 1)) return false;
+      if (block[6] != kMiddle) return block[6] == kLast;
+    }
+    return false;
+  }
 
   const std::unique_ptr<rocksdb::FSRandomAccessFile> file_;
   const uint64_t size_;

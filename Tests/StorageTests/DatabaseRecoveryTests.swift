@@ -108,6 +108,24 @@ import Testing
         try expectSound(scratch, keys: left...left)
     }
 
+    /// Each batch spans four blocks of the log, and the flipped bit is in one of those of the third.
+    @Test(arguments: [0.41, 0.47, 0.53, 0.59])
+    func `a damaged batch of several log blocks costs at most a neighbour too`(part: Double) throws
+    {
+        let scratch = try Scratch()
+        var storage = try scratch.open()
+        defer { storage.close() }
+        for start in stride(from: 0, to: 500, by: 100) {
+            try storage.put(start..<start + 100, valueSize: 1000)
+        }
+        storage.close()
+        try Damage.flipBit(try #require(try scratch.files(".log").last), at: part)
+        storage = try recover(scratch)
+        let kept = Set(try storage.numbers())
+        #expect(kept.isSuperset(of: 0..<100) && kept.isSuperset(of: 400..<500))
+        #expect(kept.count >= 300 && kept.isDisjoint(with: 200..<300))
+    }
+
     /// What a loss means for the node is stored after it: a start that ends between must not leave
     /// a directory that looks sound.
     @Test func `a recovery that has not ended has to be done again`() throws {
