@@ -84,3 +84,13 @@ char *martlet_table_read(const martlet_table_t *table, const char *start, size_t
   }
   return Told(records->status());
 }
+
+uint64_t martlet_table_last_sequence(void *database, const char *name) {
+  std::vector<rocksdb::LiveFileMetaData> tables;
+  // `rocksdb_t` is a struct of one member, the database (db/c.cc).
+  (*static_cast<rocksdb::DB **>(database))->GetLiveFilesMetaData(&tables);
+  for (const auto &table : tables) {
+    if (table.relative_filename == name) return table.largest_seqno;
+  }
+  return UINT64_MAX;
+}

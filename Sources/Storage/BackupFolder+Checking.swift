@@ -81,8 +81,13 @@ extension BackupFolder {
             // Its name in the backup is the original's number, an underscore and more.
             let original = (name.split(separator: "/").last ?? "").prefix { $0.isNumber } + ".sst"
             source?.suspectTable(of: defect.replacing(name, with: original))
+            let remedy =
+                "; the node now repairs the file if other replicas have its keys or FLUSHALL has "
+                + "deleted them, so try again in a minute; otherwise restart the node once with "
+                + "'--recover yes'"
             throw .corrupt(
-                reason: "\(path): \(original) was corrupt before it was copied: \(defect)")
+                reason: "\(path): \(original) was corrupt before it was copied: \(defect)"
+                    + (source == nil ? "" : remedy))
         }
         try scan(backup, visit)
     }

@@ -3,7 +3,7 @@ internal import Glibc
 public import Records
 
 /// Neighbouring data blocks of one SST file that cannot be read, or its index block.
-public struct DamagedBlocks: Sendable, Equatable {
+public struct DamagedBlocks: Sendable, Hashable {
     public let family: Family
     /// The table's file, without its directory.
     public let table: String

@@ -230,6 +230,13 @@ public final class MemoryStorage: StorageEngine {
     /// Nor are there tables.
     public func findDamagedBlocks(countMax: Int) -> [DamagedBlocks] { [] }
 
+    public func deletedBlocks(among all: [DamagedBlocks]) -> [DamagedBlocks] { [] }
+
+    /// A key has one record here.
+    public func salvageableKey(
+        from start: [UInt8], to end: [UInt8], where isWanted: ([UInt8]) -> Bool
+    ) -> [UInt8]? { nil }
+
     public func forgetCachedBlocks() {}
 
     public func giveUp(_ blocks: DamagedBlocks) -> Int { 0 }

@@ -134,6 +134,7 @@ extension RocksDBStorage {
 
     public func giveUp(_ blocks: DamagedBlocks) throws(StorageError) -> Int {
         checkOpen()
+        defer { repairCount.add(1, ordering: .relaxed) }
         guard let table = TableReader(options.directory + "/" + blocks.table) else {
             guard let index = damagedIndex(of: blocks.table), index.offset == blocks.offset else {
                 return 0

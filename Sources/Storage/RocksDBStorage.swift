@@ -29,6 +29,8 @@ public final class RocksDBStorage: StorageEngine {
     let handles: RocksDBHandles
     /// Tables in which a damaged block was met, and that were not looked into since.
     let suspectedTables = Mutex<Set<String>>([])
+    /// How often corrupt blocks were given up: compactions that failed before may succeed now.
+    let repairCount = Atomic<Int>(0)
     /// Held while RocksDB takes a table over.
     let takingOver = Mutex(())
     /// Whether writes go on however much waits to be merged.

@@ -1,4 +1,5 @@
 internal import Records
+internal import Synchronization
 
 /// Gives back the disk space of deleted, flushed, expired and overwritten records.
 ///
@@ -22,7 +23,8 @@ public struct SpaceReclaimer: Sendable {
     private static let vainNsMax: UInt64 = 50_000_000
     /// Such sampling takes a twentieth of the time at most.
     private static let restFactor: UInt64 = 19
-    /// A file that its compaction has left in place is not tried again for so long.
+    /// A file that its compaction has left in place is not tried again for so long, or until
+    /// corrupt blocks are given up.
     private static let retryNs: UInt64 = 600_000_000_000
 
     private var plan = GarbagePlan()
@@ -34,6 +36,7 @@ public struct SpaceReclaimer: Sendable {
     private var roundBeganNs: UInt64?
     private var isQuiet = false
     private var failedNs: [String: UInt64] = [:]
+    private var repairCount = 0
     private var restUntilNs: UInt64 = 0
     private var logFlushedNs: UInt64?
 
@@ -77,7 +80,9 @@ public struct SpaceReclaimer: Sendable {
             isQuiet =
                 latest - sequence <= (nowNs - roundBeganNs) / 1_000_000_000 * Self.quietRateMax
         }
-        failedNs = failedNs.filter { nowNs < $0.value + Self.retryNs }
+        let repairs = storage.repairCount.load(ordering: .relaxed)
+        failedNs = failedNs.filter { repairs == repairCount && nowNs < $0.value + Self.retryNs }
+        repairCount = repairs
         waiting = tables.filter { known.contains($0.name) && failedNs[$0.name] == nil }
             .sorted { $1.first.lexicographicallyPrecedes($0.first) }
         (known, sequence, roundBeganNs) = (Set(tables.map(\.name)), latest, nowNs)

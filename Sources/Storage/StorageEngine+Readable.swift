@@ -37,12 +37,19 @@ extension StorageEngine {
     /// The first keys that cannot be read for these blocks, and of which other tables have older
     /// records. Blocks: never on a loop.
     public func hiddenKeys(behind blocks: DamagedBlocks) throws(StorageError) -> [[UInt8]] {
+        try hiddenKeys(blocks.family, from: blocks.start, to: blocks.end) { _ in true }
+    }
+
+    func hiddenKeys(
+        _ family: Family, from start: [UInt8], to end: [UInt8], where isWanted: ([UInt8]) -> Bool
+    ) throws(StorageError) -> [[UInt8]] {
         let countMax = 1024
-        let family = blocks.family
-        var from = blocks.start
+        var from = start
         while true {
-            let keys = try readableKeys(family, from: from, to: blocks.end, countMax: countMax)
-            let hidden = keys.filter { (try? read($0, from: family, mayBlock: true)) == nil }
+            let keys = try readableKeys(family, from: from, to: end, countMax: countMax)
+            let hidden = keys.filter {
+                isWanted($0) && (try? read($0, from: family, mayBlock: true)) == nil
+            }
             guard hidden.isEmpty, keys.count == countMax else { return hidden }
             from = keys[countMax - 1] + [0]
         }

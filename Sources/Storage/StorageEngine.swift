@@ -108,6 +108,16 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// since the last call, except in the meta family. Reads these tables whole: never on a loop.
     func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks]
 
+    /// Those of these blocks of objects whose whole key range was deleted after their file was
+    /// written. Only range deletions that are in SST files count: see `flush`. Never on a loop.
+    func deletedBlocks(among all: [DamagedBlocks]) throws(StorageError) -> [DamagedBlocks]
+
+    /// A wanted key of an object in the range that cannot be read, although a recovery would find a
+    /// record of it. Reads the whole range: never on a loop.
+    func salvageableKey(
+        from start: [UInt8], to end: [UInt8], where isWanted: ([UInt8]) -> Bool
+    ) throws(StorageError) -> [UInt8]?
+
     /// Empties the cache of blocks, in which a sound copy of one hides that the disk has damaged
     /// it. Reads are slower for a while. Never on a loop.
     func forgetCachedBlocks()

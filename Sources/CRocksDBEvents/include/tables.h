@@ -1,5 +1,5 @@
-// Single table files: what RocksDB's C API has no calls for. Only `read` may be used where somebody
-// has the database open.
+// Single table files: what RocksDB's C API has no calls for. `forget` must not be used while
+// somebody has the database open.
 
 #ifndef MARTLET_ROCKSDB_TABLES_H
 #define MARTLET_ROCKSDB_TABLES_H
@@ -35,6 +35,10 @@ char *martlet_table_read(const martlet_table_t *table, const char *start, size_t
                          void *context,
                          int (*visit)(void *context, const char *key, size_t key_size,
                                       const char *value, size_t value_size));
+
+// The greatest sequence number in a table of the open `database`, a rocksdb_t; UINT64_MAX if it
+// has no table of that name.
+uint64_t martlet_table_last_sequence(void *database, const char *name);
 
 #ifdef __cplusplus
 }
