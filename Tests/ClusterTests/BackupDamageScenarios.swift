@@ -89,6 +89,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         try corruptTable(in: node.dataDirectory)
         let run = try node.martletctl("backup", all, "--keep", "1")
         #expect(!run.isSuccess && run.errors.contains("corrupt before"), "\(run.errors)")
+        #expect(run.errors.contains("--recover yes"), "\(run.errors)")
         #expect(try node.order("backup", "--check", all).contains("sound"))
     }
 
@@ -139,6 +140,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(try refusal(of: all).contains("node-2"))
         let lenient = try restored(from: all, isLenient: true)
         try lenient.waitUntilServing()
+        #expect(lenient.log.contains("missing or outdated") && !lenient.log.contains("all data"))
         #expect(try lenient.call("KEYS", "key:*").items?.count == Self.keyCount)
 
         try cluster[0].order("backup", all, "--name", "after", "--keep", "1")

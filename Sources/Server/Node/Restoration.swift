@@ -18,10 +18,16 @@ internal import Storage
 struct Restoration {
     private static let stepBytes = 4 << 20
 
+    /// What a lenient restore has gone on without.
+    private final class Losses {
+        var firstReason: String?
+    }
+
     private let options: StorageOptions
     /// Whether to go on without what is missing or damaged.
     private let isLenient: Bool
     private let log: Log
+    private let losses = Losses()
     private var directory: String { options.directory }
 
     /// - Parameter begun: called when there is something to do, which takes its time.
@@ -72,6 +78,7 @@ struct Restoration {
             let chosen = try choice()
             if let defect = chosen.defect {
                 log.error("restoring from an incomplete backup", ["reason": .text(defect)])
+                losses.firstReason = defect
             }
             return chosen
         } catch {
@@ -95,6 +102,7 @@ struct Restoration {
     private func tolerate(_ error: StorageError) throws(StorageError) {
         guard isLenient, error.isDamage else { throw error }
         log.error("a member's backup is damaged", ["reason": .text(error.reason)])
+        losses.firstReason = losses.firstReason ?? error.reason
     }
 
     /// Opens the part's folder and verifies the backup as `martletctl backup --check` does.
@@ -133,9 +141,15 @@ struct Restoration {
         } catch {
             throw failure(error, in: choice, catalog.alternative(to: choice.name, in: own))
         }
-        log.warn(
-            "this node begins with a backup",
-            ["node": .integer(part.node ?? 0), "name": .text(choice.name)])
+        guard let reason = losses.firstReason else {
+            return log.warn(
+                "this node begins with a backup",
+                ["node": .integer(part.node ?? 0), "name": .text(choice.name)])
+        }
+        log.error(
+            "this node begins with a backup that is damaged or incomplete: keys in its lost parts "
+                + "are missing or outdated, unless other replicas have them",
+            ["node": .integer(part.node ?? 0), "name": .text(choice.name), "reason": .text(reason)])
     }
 
     // MARK: All members
@@ -147,9 +161,15 @@ struct Restoration {
         }
         do throws(StorageError) {
             let count = try merge(choice.parts, from: path)
-            log.warn(
-                "this node begins with all data of a cluster's backup",
-                ["members": .integer(count), "name": .text(choice.name)])
+            guard let reason = losses.firstReason else {
+                return log.warn(
+                    "this node begins with all data of a cluster's backup",
+                    ["members": .integer(count), "name": .text(choice.name)])
+            }
+            log.error(
+                "this node begins with only part of a cluster's backup: keys that no other "
+                    + "member's part holds are missing or outdated",
+                ["members": .integer(count), "name": .text(choice.name), "reason": .text(reason)])
         } catch {
             throw failure(error, in: choice, catalog.alternative(to: choice.name))
         }
