@@ -4,68 +4,10 @@ import Testing
 
 extension ClusterScenarios {
     /// Corrupt, unreadable and missing files, together with moves, flushes and purges.
-    @Suite struct CorruptionScenarios {}
+    @Suite struct CorruptionScenarios: CorruptsFiles {}
 }
 
 extension ClusterScenarios.CorruptionScenarios {
-    private static let keys = (0..<1000).map { "key:\($0)" }
-    private static let settings = [
-        "purge-rest": "10", "anti-entropy-period": "5", "flush": "yes", "overload-delay-ms": "0",
-    ]
-
-    private static func value(_ index: Int) -> String {
-        // Does not compress away.
-        (0..<12).map { String((index * 12 + $0) &* 2_654_435_761 & 0xFFFF_FFFF) }.joined()
-    }
-
-    private func fill(_ node: Server) throws {
-        let commands = Self.keys.enumerated().map { ["SET", $1, Self.value($0)] }
-        try #require(try node.connect().pipeline(commands).first { $0 != .ok } == nil)
-    }
-
-    /// The keys that have the values that `fill` gave them.
-    private func intactKeys(at node: Server) throws -> Set<String> {
-        let replies = try node.connect().pipeline(Self.keys.map { ["GET", $0] })
-        return Set(
-            Self.keys.indices.filter { replies[$0] == .bulk(Self.value($0)) }.map { Self.keys[$0] })
-    }
-
-    /// Oldest first.
-    private func files(of node: Server, _ part: String) throws -> [URL] {
-        try FileManager.default.contentsOfDirectory(atPath: node.dataDirectory)
-            .filter { $0.contains(part) }.sorted().map {
-                URL(filePath: "\(node.dataDirectory)/\($0)")
-            }
-    }
-
-    /// The SST files whose properties contain this text, smallest first.
-    private func tables(of node: Server, naming text: String) throws -> [URL] {
-        try files(of: node, ".sst").map { (try Data(contentsOf: $0), $0) }
-            .filter { $0.0.suffix(2000).range(of: Data(text.utf8)) != nil }
-            .sorted { $0.0.count < $1.0.count }.map(\.1)
-    }
-
-    private func change(_ file: URL, _ change: (inout Data) -> Void) throws {
-        var data = try Data(contentsOf: file)
-        change(&data)
-        try data.write(to: file)
-    }
-
-    private func recoverWithoutManifest(_ node: Server) throws {
-        try node.stop()
-        for file in try files(of: node, "MANIFEST-") {
-            try FileManager.default.removeItem(at: file)
-        }
-        node.settings["recover"] = "yes"
-        try node.start()
-    }
-
-    private func waitUntilReady(_ node: Server) throws {
-        try wait(for: "\(node.name) to be ready", within: .seconds(120), every: 100_000) {
-            try node.get("/ready").status == 200
-        }
-    }
-
     /// One replica of each key; the second node has received its half as SST files.
     private func makeUnreplicatedPair() throws -> Cluster {
         let cluster = try Cluster(
@@ -120,43 +62,28 @@ extension ClusterScenarios.CorruptionScenarios {
         #expect(try intactKeys(at: cluster[0]) == Set(Self.keys))
     }
 
-    @Test func `purged keys do not return without a manifest`() throws {
-        let node = try Server.alone(Self.settings)
-        try fill(node)
-        try node.restart()
-        #expect(
-            try node.call((["DEL"] + Self.keys.prefix(100)).map { Array($0.utf8) }) == .integer(100)
-        )
-        try wait(for: "the purge", within: .seconds(60)) {
-            try node.metric("martlet_tombstones_purged_total") >= 100
-        }
-        try node.restart()
-        try recoverWithoutManifest(node)
-        #expect(try intactKeys(at: node) == Set(Self.keys.dropFirst(100)))
-    }
-
-    @Test(arguments: [false, true])
-    func `a node that is recovered after a flush becomes ready`(losesTheDeletions: Bool) throws {
+    /// One node loses the files with the flush's deletions, and then another one its manifest.
+    @Test func `a node that is recovered after a flush becomes ready`() throws {
         let cluster = try Cluster.voting(3, Self.settings)
-        let node = cluster[2]
         try fill(cluster[0])
-        try node.restart()
+        for node in cluster.nodes.suffix(2) { try node.restart() }
         try cluster.waitUntilReady()
         #expect(try cluster[0].call("FLUSHALL") == .ok)
         #expect(try cluster[0].call("SET", "after", "1") == .ok)
-        try node.restart()
-        if losesTheDeletions {
-            try node.stop()
-            let deletions = try tables(of: node, naming: "range_del")
-            try #require(!deletions.isEmpty)
-            for file in deletions { try FileManager.default.removeItem(at: file) }
-            node.settings["recover"] = "yes"
-            try node.start()
-        } else {
-            try recoverWithoutManifest(node)
-        }
-        try waitUntilReady(node)
-        #expect(try node.scan() == ["after"])
+        try cluster[1].restart()
+        try cluster[1].stop()
+        let deletions = try tables(of: cluster[1], naming: "range_del")
+        try #require(!deletions.isEmpty)
+        for file in deletions { try FileManager.default.removeItem(at: file) }
+        cluster[1].settings["recover"] = "yes"
+        try cluster[1].start()
+        try waitUntilReady(cluster[1])
+        #expect(try cluster[1].scan() == ["after"])
+
+        try cluster[2].restart()
+        try recoverWithoutManifest(cluster[2])
+        try waitUntilReady(cluster[2])
+        #expect(try cluster[2].scan() == ["after"])
     }
 
     @Test func `a garbage footer is refused with advice, and costs no key`() throws {
@@ -179,28 +106,6 @@ extension ClusterScenarios.CorruptionScenarios {
         #expect(FileManager.default.fileExists(atPath: kept))
     }
 
-    @Test(.enabled(if: BadSector.isAvailable))
-    func `a bad sector is repaired from the other replicas while the node serves`() throws {
-        let cluster = try Cluster(nodes: 3, Self.settings)
-        let node = cluster[2]
-        try fill(cluster[0])
-        try node.restart()
-        try cluster.waitUntilReady()
-        try node.stop()
-        let table = try #require(try tables(of: node, naming: "default").last)
-        let sector = try BadSector(in: table, of: node)
-        defer { withExtendedLifetime(sector) {} }
-        try node.start()
-        try wait(for: "the file to be compacted away", within: .seconds(120), every: 100_000) {
-            !FileManager.default.fileExists(atPath: table.path)
-        }
-        #expect(node.log.contains("Input/output error"))
-        for other in cluster.nodes.prefix(2) { other.kill() }
-        let replies = try node.connect().pipeline(
-            [["CONSISTENCY", "R", "1"]] + Self.keys.map { ["GET", $0] })
-        #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
-    }
-
     @Test(.enabled(if: BadSector.isAvailable), arguments: [".sst", ".log"])
     func `a single node recovers what lies around a bad sector`(suffix: String) throws {
         let node = try Server.alone(Self.settings)
@@ -221,49 +126,6 @@ extension ClusterScenarios.CorruptionScenarios {
         #expect(kept.contains(file.lastPathComponent))
     }
 
-    /// The first block has the accounts, one in the middle has hints.
-    @Test(arguments: [0.0, 0.5])
-    func `a corrupt block of hints holds up neither the start nor the purge`(part: Double) throws {
-        let cluster = try Cluster.voting(3, Self.settings)
-        let node = cluster[0]
-        cluster[2].kill()
-        try fill(node)
-        try node.restart()
-        try node.stop()
-        let hints = try #require(try tables(of: node, naming: "hints").last)
-        try change(hints) { $0[Int(Double($0.count) * part) + 10] ^= 0x10 }
-        try node.start()
-        try cluster[2].start()
-        try wait(for: "the hints to be delivered", within: .seconds(60), every: 100_000) {
-            try node.metric("martlet_hints") == 0
-                && !FileManager.default.fileExists(atPath: hints.path)
-        }
-        // Once is enough: a purge takes its time.
-        guard part > 0 else { return }
-        let replies = try cluster[1].connect().pipeline(Self.keys.map { ["DEL", $0] })
-        try #require(replies.first { $0 != .integer(1) } == nil)
-        try wait(for: "the purge", within: .seconds(120), every: 100_000) {
-            try cluster.nodes.allSatisfy { try $0.metric("martlet_tombstones") == 0 }
-        }
-    }
-
-    @Test func `a corrupt block of trees is dropped while the node serves`() throws {
-        let node = try Server.alone(Self.settings)
-        try fill(node)
-        try node.restart()
-        try node.stop()
-        let trees = try #require(try tables(of: node, naming: "trees").last)
-        try change(trees) { $0[10] ^= 0x10 }
-        // Each start writes one more file, and four are compacted.
-        for _ in 0..<3 { try node.restart() }
-        try wait(for: "the file to go", within: .seconds(120), every: 100_000) {
-            !FileManager.default.fileExists(atPath: trees.path)
-        }
-        try node.restart()
-        try waitUntilReady(node)
-        #expect(try intactKeys(at: node) == Set(Self.keys))
-    }
-
     @Test func `a corrupt block of facts is refused with advice, and costs no key`() throws {
         let cluster = try Cluster.voting(3, Self.settings)
         let node = cluster[2]
@@ -280,14 +142,127 @@ extension ClusterScenarios.CorruptionScenarios {
         #expect(try intactKeys(at: node) == Set(Self.keys))
     }
 
-    @Test func `a flush gives its disk space back by itself`() throws {
+}
+
+/// What nodes do in the background, after seconds in which a scenario can only wait. So these are
+/// all begun first, each on nodes of its own, and return the rest of their work.
+extension ClusterScenarios.CorruptionScenarios {
+    private typealias Rest = () throws -> Void
+
+    @Test func `repairs, purges and the reclaiming of space finish by themselves`() throws {
+        // The slowest first: a purge takes up to twice `purge-rest`.
+        var rests = [
+            try corruptHintsDoNotHoldUpThePurge(), try purgedKeysDoNotReturnWithoutManifest(),
+            try flushGivesSpaceBack(), try corruptTreesAreDropped(),
+            try corruptHintAccountsDoNotHoldUpTheStart(),
+        ]
+        if BadSector.isAvailable { rests.append(try badSectorIsRepairedWhileServing()) }
+        for rest in rests.reversed() { try rest() }
+    }
+
+    /// Starts a node whose hints for another one have a corrupt block, and then that one.
+    private func corruptHints(at part: Double) throws -> (cluster: Cluster, delivery: Rest) {
+        let cluster = try Cluster.voting(3, Self.settings)
+        let node = cluster[0]
+        cluster[2].kill()
+        try fill(node)
+        try node.restart()
+        try node.stop()
+        let hints = try #require(try tables(of: node, naming: "hints").last)
+        try change(hints) { $0[Int(Double($0.count) * part) + 10] ^= 0x10 }
+        try node.start()
+        try cluster[2].start()
+        let delivery = {
+            try wait(for: "the hints to be delivered", within: .seconds(60), every: 100_000) {
+                try cluster[0].metric("martlet_hints") == 0
+            }
+            try waitUntilGone(hints)
+        }
+        return (cluster, delivery)
+    }
+
+    /// The first block has the accounts.
+    private func corruptHintAccountsDoNotHoldUpTheStart() throws -> Rest {
+        try corruptHints(at: 0).delivery
+    }
+
+    private func corruptHintsDoNotHoldUpThePurge() throws -> Rest {
+        let (cluster, delivery) = try corruptHints(at: 0.5)
+        try delivery()
+        let replies = try cluster[1].connect().pipeline(Self.keys.map { ["DEL", $0] })
+        try #require(replies.first { $0 != .integer(1) } == nil)
+        return {
+            try wait(for: "the purge beside hints", within: .seconds(120), every: 100_000) {
+                try cluster.nodes.allSatisfy { try $0.metric("martlet_tombstones") == 0 }
+            }
+        }
+    }
+
+    private func purgedKeysDoNotReturnWithoutManifest() throws -> Rest {
+        let node = try Server.alone(Self.settings)
+        try fill(node)
+        try node.restart()
+        let words = ["DEL"] + Self.keys.prefix(100)
+        #expect(try node.call(words.map { Array($0.utf8) }) == .integer(100))
+        return {
+            try wait(for: "the purge", within: .seconds(60), every: 100_000) {
+                try node.metric("martlet_tombstones_purged_total") >= 100
+            }
+            try node.restart()
+            try recoverWithoutManifest(node)
+            let intact = try intactKeys(at: node)
+            #expect(intact == Set(Self.keys.dropFirst(100)))
+        }
+    }
+
+    private func flushGivesSpaceBack() throws -> Rest {
         let node = try Server.alone(Self.settings)
         try fill(node)
         try node.restart()
         let table = try #require(try tables(of: node, naming: "default").last)
         #expect(try node.call("FLUSHALL") == .ok)
-        try wait(for: "the file to go", within: .seconds(120), every: 100_000) {
-            !FileManager.default.fileExists(atPath: table.path)
+        return {
+            try waitUntilGone(table)
+            #expect(node.isRunning)
+        }
+    }
+
+    private func corruptTreesAreDropped() throws -> Rest {
+        let node = try Server.alone(Self.settings)
+        try fill(node)
+        try node.restart()
+        try node.stop()
+        let trees = try #require(try tables(of: node, naming: "trees").last)
+        try change(trees) { $0[10] ^= 0x10 }
+        // Each start writes one more file, and four are compacted.
+        for _ in 0..<3 { try node.restart() }
+        return {
+            try waitUntilGone(trees)
+            try node.restart()
+            try waitUntilReady(node)
+            let intact = try intactKeys(at: node)
+            #expect(intact == Set(Self.keys))
+        }
+    }
+
+    private func badSectorIsRepairedWhileServing() throws -> Rest {
+        let cluster = try Cluster(nodes: 3, Self.settings)
+        let node = cluster[2]
+        try fill(cluster[0])
+        try node.restart()
+        try cluster.waitUntilReady()
+        try node.stop()
+        let table = try #require(try tables(of: node, naming: "default").last)
+        let sector = try BadSector(in: table, of: node)
+        try node.start()
+        return {
+            defer { withExtendedLifetime(sector) {} }
+            try waitUntilGone(table)
+            #expect(node.log.contains("Input/output error"))
+            for other in cluster.nodes.prefix(2) { other.kill() }
+            let replies = try node.connect().pipeline(
+                [["CONSISTENCY", "R", "1"]] + Self.keys.map { ["GET", $0] })
+            #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
         }
     }
 }
