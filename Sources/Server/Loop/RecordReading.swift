@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Hashing
+internal import Placement
 internal import Platform
 internal import Records
 internal import Storage
@@ -85,8 +86,13 @@ enum RecordReading {
                 services.noteDamage("records cannot be read", error)
                 records = []
                 ending = try storage.scanReadable(
-                    family, from: start, to: end, limits: limits, skipped: { _, _, _ in },
-                    visit: visit)
+                    family, from: start, to: end, limits: limits,
+                    skipped: { last, next, _ in
+                        guard family == .objects else { return }
+                        let first = RecordKey.position(of: last)
+                        services.soleCopies.invalidate(
+                            first...max(first, RecordKey.position(of: next ?? end)))
+                    }, visit: visit)
             }
             switch ending {
             case .finished: return .chunk(records, next: nil)

@@ -29,9 +29,10 @@ extension NodeServices: ControlServices {
     }
 
     func gatherMoveProgress(origin: Int, done: @escaping @Sendable (MoveProgress) -> Void) {
-        gather(origin: origin, { (shard: Shard) in shard.moveProgress }) { _, told in
-            guard var progress = told.first else { return }
+        gather(origin: origin, { (shard: Shard) in shard.moveProgress }) { host, told in
+            guard var progress = told.first, let topology = host.shard?.topology else { return }
             for other in told.dropFirst() { progress.join(other) }
+            progress.join(MoveProgress(settledEpoch: self.soleCopies.settledEpoch(topology, self)))
             done(progress)
         }
     }

@@ -54,6 +54,13 @@ extension NodeServices: UpkeepServices {
         return Set((found ?? []).joined())
     }
 
+    func writtenFlushStamp() -> UInt64? {
+        let stamps = try? collect(timeoutMs: Self.patienceMs) { shard -> UInt64 in
+            shard.writeStores() ? shard.topology.flushStamp : 0
+        }
+        return stamps?.min()
+    }
+
     func renewActors() -> Bool {
         let done: [Void]? = try? collect(timeoutMs: Self.patienceMs) {
             $0.apply(.forgotten(upToMs: $0.dataPlane.epochReachedMs))

@@ -25,6 +25,7 @@ final class NodeServices: Sendable {
     let backgroundWorkers: WorkerPool
     /// Puts in table files, one at a time. All writes wait for it, so it gives way to nobody.
     let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
+    let soleCopies = SoleCopyGuard()
     let descriptors: Descriptors
     let clients = ClientRegistry()
     let logins = LoginGuard()

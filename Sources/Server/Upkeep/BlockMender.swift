@@ -1,3 +1,4 @@
+internal import Essentials
 internal import Logging
 internal import Membership
 internal import Placement
@@ -16,8 +17,8 @@ internal import Storage
 /// 5. The partitions are read and compared once more: the disk may have gone on failing meanwhile.
 ///
 /// Until it is given up, a key in such a block cannot be read, which is not the same as absent.
-/// Without other replicas it stays so. Nothing of this is stored: after a restart the damage is met
-/// again.
+/// Without other replicas it stays so, and the log names the remedy. A block whose keys `FLUSHALL`
+/// has deleted needs no replica. Nothing of this is stored: after a restart the damage is met again.
 ///
 /// Blocks of hints and trees are given up at once: anti-entropy makes up for a lost hint, and trees
 /// are in memory. The next start counts hint accounts or trees anew.
@@ -41,6 +42,9 @@ struct BlockMender: Sendable {
     /// When the shards were told of these; nil where they have yet to be.
     private var toldNs: UInt64?
     private var haveActorsChanged = false
+    /// The last `FLUSHALL` that the waiting blocks were checked against.
+    private var flushStamp: UInt64 = 0
+    private var hasNamedRemedy = false
     /// What this round has given up.
     private var mended: [Damage] = []
 
@@ -48,12 +52,14 @@ struct BlockMender: Sendable {
     mutating func step(_ services: any UpkeepServices) throws(StorageError) {
         let isOverdue = toldNs.map { $0 + Self.roundNsMax < SystemClock.monotonicNs() } ?? false
         if waiting.isEmpty || isOverdue { try begin(services) }
+        try dropFlushed(services)
         guard !waiting.isEmpty else { return }
         let partitions = Self.partitions(of: waiting)
         guard let toldNs else {
             services.storage.forgetCachedBlocks()
             return toldNs = services.heal(partitions, keys: [])
         }
+        if !hasNamedRemedy, Self.holdsAlone(partitions, services) { nameRemedy(services) }
         let whole = services.whole(among: partitions, sinceNs: toldNs)
         let ready = try takeReady(whole, services)
         guard !ready.isEmpty else { return }
@@ -90,6 +96,60 @@ struct BlockMender: Sendable {
             let partitions = partitioning.partitions(of: positions).map(partitioning.positions(of:))
             return Damage(blocks: blocks, partitions: partitions)
         }
+    }
+
+    /// Gives up the blocks that were written before the last `FLUSHALL`.
+    private mutating func dropFlushed(_ services: any UpkeepServices) throws(StorageError) {
+        let latest = services.reachability.current.topology.flushStamp
+        guard !waiting.isEmpty, latest > flushStamp, services.storage.spaceState != .exhausted,
+            let written = services.writtenFlushStamp(), written >= latest
+        else { return }
+        try services.storage.flush()
+        let deleted = Set(try services.storage.deletedBlocks(among: waiting.map(\.blocks)))
+        var count = 0
+        for blocks in deleted { count += try services.storage.giveUp(blocks) }
+        mended += waiting.filter { deleted.contains($0.blocks) }
+        waiting.removeAll { deleted.contains($0.blocks) }
+        flushStamp = written
+        guard count > 0 else { return }
+        services.log.warn(
+            "dropped corrupt blocks that held only deleted keys", ["blocks": .integer(count)])
+    }
+
+    /// Whether no other member has any keys of one of these partitions.
+    private static func holdsAlone(
+        _ partitions: [ClosedRange<Position>], _ services: any UpkeepServices
+    ) -> Bool {
+        let topology = services.reachability.current.topology
+        guard let node = topology.member(id: services.nodeID)?.number else { return false }
+        return partitions.flatMap(topology.partitioning.partitions(of:)).contains {
+            topology.isSole(node, of: topology.holding(of: $0).replicas)
+        }
+    }
+
+    /// Whether the blocks hide keys that only this node has, and that a recovery would save. In a
+    /// keyspace with n = 1 that can be so although the partition has other replicas.
+    private static func hidesSoleCopies(
+        _ damage: Damage, _ services: any UpkeepServices
+    ) throws(StorageError) -> Bool {
+        let topology = services.reachability.current.topology
+        guard let node = topology.member(id: services.nodeID)?.number,
+            damage.partitions.flatMap(topology.partitioning.partitions(of:))
+                .flatMap(topology.replicaSets(of:))
+                .contains(where: { topology.isSole(node, of: $0) })
+        else { return false }
+        let blocks = damage.blocks
+        return try services.storage.salvageableKey(from: blocks.start, to: blocks.end) { name in
+            topology.replicas(ofRecord: name).map { topology.isSole(node, of: $0) } ?? false
+        } != nil
+    }
+
+    /// Once a round.
+    private mutating func nameRemedy(_ services: any UpkeepServices) {
+        guard !exchange(&hasNamedRemedy, with: true) else { return }
+        services.log.error(
+            "no other replica can repair a corrupt SST file: backups fail and disk space is not "
+                + "reclaimed until this node is restarted once with '--recover yes'", [:])
     }
 
     /// Gives up blocks of hints and trees; returns how many they were.
@@ -148,7 +208,9 @@ struct BlockMender: Sendable {
                 continue
             }
             let hidden = try services.storage.hiddenKeys(behind: damage.blocks)
-            if hidden.isEmpty {
+            let isSole = try Self.hidesSoleCopies(damage, services)
+            if isSole { nameRemedy(services) }
+            if hidden.isEmpty, !isSole {
                 ready.append(damage)
             } else {
                 _ = services.heal([], keys: hidden.compactMap { try? RecordKey.parseHead($0) })

@@ -53,6 +53,9 @@ protocol UpkeepServices: AnyObject, Sendable {
     ///
     /// - Parameter arcs: each of one partition, or of the parts of one.
     func whole(among arcs: [ClosedRange<Position>], sinceNs: UInt64) -> Set<ClosedRange<Position>>
+    /// The stamp of the last `FLUSHALL` whose deletions all shards have written; nil where some
+    /// loop is too busy to answer. Waits for them.
+    func writtenFlushStamp() -> UInt64?
     /// The node goes on under new actors, since it is about to forget records. False where some
     /// loop is too busy to answer. Waits for them.
     func renewActors() -> Bool
