@@ -42,12 +42,6 @@ extension Topology {
         return activeMembers.filter { parties.contains($0.number) || $0.isLeaving }.map(\.number)
     }
 
-    /// The transfers that the plan still wants to complete.
-    public var wantedTransfers: [Transfer] {
-        guard let next = tiers.next else { return transfers.filter { !isUnwanted($0) } }
-        return isWithdrawing(from: next) ? [] : transfers
-    }
-
     /// The replicas that the placement names once the transfer's newcomer is read.
     func row(after transfer: Transfer) -> [NodeNumber] {
         var row = Array(placement.replicas(of: transfer.partition))
@@ -167,7 +161,7 @@ extension Topology {
     }
 
     /// Whether the plan has changed since it began, and would have to undo it.
-    private func isUnwanted(_ transfer: Transfer) -> Bool {
+    func isUnwanted(_ transfer: Transfer) -> Bool {
         guard plan?.state == .running, let wanted = goal?.replicas(of: transfer.partition) else {
             return false
         }
@@ -242,5 +236,15 @@ extension Topology {
         guard tiers.counts == wantedCounts else { return beginResizing() }
         self.goal = nil
         plan = nil
+    }
+}
+
+extension Transfer {
+    /// The transfers that the plan still wants to complete.
+    public static func wanted(in topology: Topology) -> [Transfer] {
+        let all = topology.transfers
+        guard let next = topology.tiers.next else { return all.filter { !topology.isUnwanted($0) } }
+        let isOff = all.contains { $0.stage == .withdrawn } || topology.mustWithdraw(from: next)
+        return isOff ? [] : all
     }
 }

@@ -54,7 +54,7 @@ extension Topology {
 
     /// The next stages of all partitions, while keys are on their way to `next`.
     mutating func goOnResizing(to next: ReplicaCounts, _ progress: (NodeNumber) -> MoveProgress?) {
-        let isOff = isWithdrawing(from: next)
+        let isOff = transfers.contains { $0.stage == .withdrawn } || mustWithdraw(from: next)
         let last: Transfer.Stage = isOff ? .withdrawn : .serving
         guard transfers.contains(where: { $0.stage != last || !isSettled($0, progress) }) else {
             tiers = Tiers(counts: isOff ? tiers.counts : next)
@@ -78,13 +78,9 @@ extension Topology {
         }
     }
 
-    func isWithdrawing(from next: ReplicaCounts) -> Bool {
-        transfers.contains { $0.stage == .withdrawn } || mustWithdraw(from: next)
-    }
-
     /// Whether the plan has changed and would have to undo it, or a member is lost: that is mended
     /// first, and who was to give keys up may be the last who has them.
-    private func mustWithdraw(from next: ReplicaCounts) -> Bool {
+    func mustWithdraw(from next: ReplicaCounts) -> Bool {
         if placement.members.contains(where: { standing(of: $0) != .member }) { return true }
         guard plan?.state == .running else { return false }
         return tiers.counts.isDetour(next, to: wantedCounts)

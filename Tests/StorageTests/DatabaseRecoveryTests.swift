@@ -108,7 +108,7 @@ import Testing
         try expectSound(scratch, keys: left...left)
     }
 
-    /// Each batch spans four blocks of the log, and the flipped bit is in one of those of the third.
+    /// Each batch spans four blocks of the log, and the flipped bit is in the third batch.
     @Test(arguments: [0.41, 0.47, 0.53, 0.59])
     func `a damaged batch of several log blocks costs at most a neighbour too`(part: Double) throws
     {

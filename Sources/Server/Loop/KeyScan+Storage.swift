@@ -45,9 +45,9 @@ extension KeyScan {
     /// Reads a page that begins in the key range of a corrupt block: a gap. Other files may have
     /// readable keys there.
     ///
-    /// These are returned only after the error, or the scan would pass for complete. The error names
-    /// the cursor one before the first of them, and a page that begins exactly there returns them.
-    /// Cursors have 39 bits of a hash, so in practice no other page does.
+    /// These are returned only after the error, or the scan would pass for complete. The error
+    /// names the cursor one before the first of them, and a page that begins exactly there returns
+    /// them. Cursors have 39 bits of a hash, so in practice no other page does.
     private func readGap(
         _ storage: any StorageEngine, _ reader: inout PageReader
     ) throws(StorageError) -> ScanAnswer {

@@ -18,7 +18,8 @@ internal import Storage
 ///
 /// Until it is given up, a key in such a block cannot be read, which is not the same as absent.
 /// Without other replicas it stays so, and the log names the remedy. A block whose keys `FLUSHALL`
-/// has deleted needs no replica. Nothing of this is stored: after a restart the damage is met again.
+/// has deleted needs no replica. Nothing of this is stored: after a restart the damage is met
+/// again.
 ///
 /// Blocks of hints and trees are given up at once: anti-entropy makes up for a lost hint, and trees
 /// are in memory. The next start counts hint accounts or trees anew.

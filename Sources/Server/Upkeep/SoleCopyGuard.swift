@@ -47,7 +47,7 @@ final class SoleCopyGuard: Sendable {
     /// does not wait for them.
     func settledEpoch(_ topology: Topology, _ services: any UpkeepServices) -> UInt64 {
         guard let node = topology.member(id: services.nodeID)?.number else { return .max }
-        let transfers = topology.wantedTransfers.filter { transfer in
+        let transfers = Transfer.wanted(in: topology).filter { transfer in
             (transfer.stage == .announced || transfer.stage == .filling)
                 && topology.replicaSets(of: transfer.partition).contains {
                     Self.isCopied($0, onlyFrom: node, topology)
