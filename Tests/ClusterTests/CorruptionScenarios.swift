@@ -144,24 +144,24 @@ extension ClusterScenarios.CorruptionScenarios {
 
 }
 
-/// What nodes do in the background, after seconds in which a scenario can only wait. So these are
-/// all begun first, each on nodes of its own, and return the rest of their work.
+/// What nodes do in the background. A purge takes up to twice `purge-rest`, so the slow cases are
+/// begun first and return the rest of their work, and the others run meanwhile.
 extension ClusterScenarios.CorruptionScenarios {
     private typealias Rest = () throws -> Void
 
     @Test func `repairs, purges and the reclaiming of space finish by themselves`() throws {
-        // The slowest first: a purge takes up to twice `purge-rest`.
-        var rests = [
+        let rests = [
             try corruptHintsDoNotHoldUpThePurge(), try purgedKeysDoNotReturnWithoutManifest(),
-            try flushGivesSpaceBack(), try corruptTreesAreDropped(),
-            try corruptHintAccountsDoNotHoldUpTheStart(),
+            try flushGivesSpaceBack(),
         ]
-        if BadSector.isAvailable { rests.append(try badSectorIsRepairedWhileServing()) }
+        try corruptTreesAreDropped()
+        try corruptHintAccountsDoNotHoldUpTheStart()
+        if BadSector.isAvailable { try badSectorIsRepairedWhileServing() }
         for rest in rests.reversed() { try rest() }
     }
 
-    /// Starts a node whose hints for another one have a corrupt block, and then that one.
-    private func corruptHints(at part: Double) throws -> (cluster: Cluster, delivery: Rest) {
+    /// A cluster in which a node has delivered hints of which one block was corrupt.
+    private func corruptHints(at part: Double) throws -> Cluster {
         let cluster = try Cluster.voting(3, Self.settings)
         let node = cluster[0]
         cluster[2].kill()
@@ -172,23 +172,20 @@ extension ClusterScenarios.CorruptionScenarios {
         try change(hints) { $0[Int(Double($0.count) * part) + 10] ^= 0x10 }
         try node.start()
         try cluster[2].start()
-        let delivery = {
-            try wait(for: "the hints to be delivered", within: .seconds(60), every: 100_000) {
-                try cluster[0].metric("martlet_hints") == 0
-            }
-            try waitUntilGone(hints)
+        try wait(for: "the hints to be delivered", within: .seconds(60), every: 100_000) {
+            try cluster[0].metric("martlet_hints") == 0
         }
-        return (cluster, delivery)
+        try waitUntilGone(hints)
+        return cluster
     }
 
     /// The first block has the accounts.
-    private func corruptHintAccountsDoNotHoldUpTheStart() throws -> Rest {
-        try corruptHints(at: 0).delivery
+    private func corruptHintAccountsDoNotHoldUpTheStart() throws {
+        for node in try corruptHints(at: 0).nodes { node.kill() }
     }
 
     private func corruptHintsDoNotHoldUpThePurge() throws -> Rest {
-        let (cluster, delivery) = try corruptHints(at: 0.5)
-        try delivery()
+        let cluster = try corruptHints(at: 0.5)
         let replies = try cluster[1].connect().pipeline(Self.keys.map { ["DEL", $0] })
         try #require(replies.first { $0 != .integer(1) } == nil)
         return {
@@ -227,7 +224,7 @@ extension ClusterScenarios.CorruptionScenarios {
         }
     }
 
-    private func corruptTreesAreDropped() throws -> Rest {
+    private func corruptTreesAreDropped() throws {
         let node = try Server.alone(Self.settings)
         try fill(node)
         try node.restart()
@@ -236,16 +233,15 @@ extension ClusterScenarios.CorruptionScenarios {
         try change(trees) { $0[10] ^= 0x10 }
         // Each start writes one more file, and four are compacted.
         for _ in 0..<3 { try node.restart() }
-        return {
-            try waitUntilGone(trees)
-            try node.restart()
-            try waitUntilReady(node)
-            let intact = try intactKeys(at: node)
-            #expect(intact == Set(Self.keys))
-        }
+        try waitUntilGone(trees)
+        try node.restart()
+        try waitUntilReady(node)
+        let intact = try intactKeys(at: node)
+        #expect(intact == Set(Self.keys))
+        node.kill()
     }
 
-    private func badSectorIsRepairedWhileServing() throws -> Rest {
+    private func badSectorIsRepairedWhileServing() throws {
         let cluster = try Cluster(nodes: 3, Self.settings)
         let node = cluster[2]
         try fill(cluster[0])
@@ -255,14 +251,13 @@ extension ClusterScenarios.CorruptionScenarios {
         let table = try #require(try tables(of: node, naming: "default").last)
         let sector = try BadSector(in: table, of: node)
         try node.start()
-        return {
-            defer { withExtendedLifetime(sector) {} }
-            try waitUntilGone(table)
-            #expect(node.log.contains("Input/output error"))
-            for other in cluster.nodes.prefix(2) { other.kill() }
-            let replies = try node.connect().pipeline(
-                [["CONSISTENCY", "R", "1"]] + Self.keys.map { ["GET", $0] })
-            #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
-        }
+        defer { withExtendedLifetime(sector) {} }
+        try waitUntilGone(table)
+        #expect(node.log.contains("Input/output error"))
+        for other in cluster.nodes.prefix(2) { other.kill() }
+        let replies = try node.connect().pipeline(
+            [["CONSISTENCY", "R", "1"]] + Self.keys.map { ["GET", $0] })
+        #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
+        node.kill()
     }
 }
