@@ -22,8 +22,13 @@ extension CorruptsFiles {
     }
 
     func fill(_ node: Server, count: Int = .max) throws {
-        let commands = Self.keys.prefix(count).enumerated().map { ["SET", $1, Self.value($0)] }
-        try #require(try node.connect().pipeline(commands).first { $0 != .ok } == nil)
+        var commands = Self.keys.prefix(count).enumerated().map { ["SET", $1, Self.value($0)] }
+        // On a loaded machine a node sheds some of them.
+        try wait(for: "all keys to be written", within: .seconds(120), every: 100_000) {
+            let replies = try node.connect().pipeline(commands)
+            commands = zip(commands, replies).filter { $0.1 != .ok }.map(\.0)
+            return commands.isEmpty
+        }
     }
 
     /// The keys that have the values that `fill` gave them.
