@@ -161,7 +161,7 @@ extension Topology {
     }
 
     /// Whether the plan has changed since it began, and would have to undo it.
-    private func isUnwanted(_ transfer: Transfer) -> Bool {
+    func isUnwanted(_ transfer: Transfer) -> Bool {
         guard plan?.state == .running, let wanted = goal?.replicas(of: transfer.partition) else {
             return false
         }
@@ -236,5 +236,15 @@ extension Topology {
         guard tiers.counts == wantedCounts else { return beginResizing() }
         self.goal = nil
         plan = nil
+    }
+}
+
+extension Transfer {
+    /// The transfers that the plan still wants to complete.
+    public static func wanted(in topology: Topology) -> [Transfer] {
+        let all = topology.transfers
+        guard let next = topology.tiers.next else { return all.filter { !topology.isUnwanted($0) } }
+        let isOff = all.contains { $0.stage == .withdrawn } || topology.mustWithdraw(from: next)
+        return isOff ? [] : all
     }
 }

@@ -80,7 +80,7 @@ extension Topology {
 
     /// Whether the plan has changed and would have to undo it, or a member is lost: that is mended
     /// first, and who was to give keys up may be the last who has them.
-    private func mustWithdraw(from next: ReplicaCounts) -> Bool {
+    func mustWithdraw(from next: ReplicaCounts) -> Bool {
         if placement.members.contains(where: { standing(of: $0) != .member }) { return true }
         guard plan?.state == .running else { return false }
         return tiers.counts.isDetour(next, to: wantedCounts)
