@@ -40,6 +40,16 @@ public struct ClientError: Error, Hashable {
 
 extension ClientError: CustomStringConvertible {
     public var description: String { "\(code.rawValue) \(message)" }
+
+    /// The description and the outcome. For a value of type `any Error`, Foundation returns this
+    /// text only in programs that link `MartletClientFoundation`.
+    public var localizedDescription: String {
+        switch outcome {
+        case .notDone: "\(description) (nothing was changed)"
+        case .done: "\(description) (the command was executed)"
+        case .unknown: "\(description) (the command may have been executed)"
+        }
+    }
 }
 
 extension ClientError.Code {
@@ -80,6 +90,8 @@ extension ClientError.Code {
     public static let busy = Self(rawValue: "busy")
     /// What came is not what the command answers, or not of the type that was asked for.
     public static let unexpectedReply = Self(rawValue: "unexpected")
+    /// A watched key was changed, so the transaction was not executed.
+    public static let conflict = Self(rawValue: "conflict")
     /// The call makes no sense, and nothing was sent.
     public static let misuse = Self(rawValue: "misuse")
 }

@@ -3,6 +3,7 @@ extension Martlet {
     public struct Configuration: Sendable {
         /// Some nodes of the cluster, each as `host`, `host:port` or `[ipv6]:port`.
         public var nodes: [String]
+        /// Never printed. ``Martlet/setPassword(_:)`` changes it for a running client.
         public var password: String?
         /// How long a call may take. Longer than the nodes' own `request-timeout-ms`, or their word
         /// on why a command failed comes too late.
@@ -27,6 +28,13 @@ extension Martlet {
         public var balancing = Balancing.powerOfTwoChoices
         /// More than one is of use where large values would keep small ones waiting.
         public var connectionsPerNode = 1
+        /// Whether commands that return values use other connections than plain writes, so that a
+        /// node which closes a connection for its large replies leaves no write's outcome unknown.
+        /// That doubles the number of connections: see <doc:Connections>.
+        public var isolatesReads = true
+        /// How many transactions and watches can run at one node at a time. Each has a connection
+        /// of its own, and further ones wait.
+        public var transactionsPerNode = 16
         /// The quorums of all commands of this client that do not say otherwise.
         public var consistency = Consistency()
         /// Calls that may be under way or wait at once; more are refused with
@@ -39,7 +47,9 @@ extension Martlet {
             var seeds: [Endpoint] = []
             for node in nodes {
                 guard let endpoint = Endpoint(node) else {
-                    throw Self.misuse("'\(node)' is no address of a node")
+                    throw Self.misuse(
+                        "'\(Self.redacted(node))' is not a node's address: expected host, "
+                            + "host:port or [ipv6]:port")
                 }
                 if !seeds.contains(endpoint) { seeds.append(endpoint) }
             }
@@ -47,8 +57,13 @@ extension Martlet {
             guard 1...64 ~= connectionsPerNode, callsMax > 0 else {
                 throw Self.misuse("connectionsPerNode must be 1 to 64, callsMax at least 1")
             }
+            guard 1...1024 ~= transactionsPerNode else {
+                throw Self.misuse("transactionsPerNode must be 1 to 1024")
+            }
             var pool = Pool.Settings(seeds: seeds)
             pool.connectionsPerNode = connectionsPerNode
+            pool.exclusiveConnectionsPerNode = transactionsPerNode
+            pool.isolatesReads = isolatesReads
             pool.greeting = greeting
             pool.followsRing = followsRing
             pool.watchesRing = followsRing
@@ -62,15 +77,46 @@ extension Martlet {
 
         /// The commands with which a connection begins.
         private var greeting: [[UInt8]] {
-            let identity: [any StoredValue] = password.map { ["AUTH", "default", $0] } ?? []
-            var commands = [["HELLO", "3"] + identity]
-            let quorums = consistency.allWords
-            if !quorums.isEmpty { commands.append(["CONSISTENCY"] + quorums) }
-            return commands.map { Command.encode($0.map(\.storedBytes)) }
+            let quorums = consistency.allWords.map(\.storedBytes)
+            let more = quorums.isEmpty ? [] : [["CONSISTENCY".storedBytes] + quorums]
+            return [Self.hello(password: password)] + more.map(Command.encode)
+        }
+
+        static func hello(password: String?) -> [UInt8] {
+            let identity = password.map { ["AUTH", "default", $0] } ?? []
+            return Command.encode((["HELLO", "3"] + identity).map(\.storedBytes))
+        }
+
+        /// An address without the credentials and options that a URL or connection string may have.
+        fileprivate static func redacted(_ node: String) -> String {
+            var shown = node[...]
+            if let end = node.lastIndex(of: "@") { shown = "<redacted>" + node[end...] }
+            guard let start = shown.firstIndex(where: { "?,;".contains($0) }) else {
+                return String(shown)
+            }
+            return shown[...start] + "<redacted>"
         }
 
         private static func misuse(_ message: String) -> ClientError {
             ClientError(.misuse, message, .notDone)
         }
+    }
+}
+
+// `print`, `dump` and test frameworks all show the mirror.
+extension Martlet.Configuration: CustomReflectable {
+    public var customMirror: Mirror {
+        Mirror(
+            self,
+            children: [
+                "nodes": nodes.map(Self.redacted),
+                "password": password.map { _ in "<redacted>" } as Any,
+                "timeout": timeout, "readPatience": readPatience, "hedgesReads": hedgesReads,
+                "keepAlive": keepAlive, "hasObserver": observer != nil, "followsRing": followsRing,
+                "hasTransport": transport != nil, "balancing": balancing,
+                "connectionsPerNode": connectionsPerNode, "isolatesReads": isolatesReads,
+                "transactionsPerNode": transactionsPerNode, "consistency": consistency,
+                "callsMax": callsMax,
+            ], displayStyle: .struct)
     }
 }

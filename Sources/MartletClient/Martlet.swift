@@ -8,8 +8,8 @@ internal import RESP
 ///     await client.close()
 ///
 /// One is enough for a whole program: any number of tasks may use it at once, and their commands
-/// share a connection to each node. Each command goes straight to a node that holds its key. When
-/// one fails others take its place, and commands are repeated where that can do no harm.
+/// share the connections to each node. Each command goes straight to a node that holds its key.
+/// When one fails others take its place, and commands are repeated where that can do no harm.
 ///
 /// Whatever fails throws a `ClientError` and nothing else.
 ///
@@ -19,14 +19,22 @@ public struct Martlet: Sendable {
     // No public function says `throws(ClientError)`: of errors of a known type, a `catch` with a
     // condition makes compilers fail that people use today (swiftlang/swift#89577).
 
-    let carrier: any Carrier
+    var carrier: any Carrier
 
     /// How long a call may take, all its attempts together.
     public private(set) var timeout: Duration
+    /// Whether `with(timeout:)` has set it, which no `Consistency.timeout` overrides.
+    private var isTimeoutExplicit = false
+    /// The quorums of the connections: see `Configuration.consistency`.
+    private var configured = Consistency()
+    /// The quorums of this copy's commands.
+    private(set) var consistency = Consistency()
+    /// See `Command.finalCode`.
+    var finalCode: ClientError.Code?
     /// What nodes are told with each command on keys: see `with(consistency:)`.
     private(set) var options: [[UInt8]] = []
     /// Has the token for each write: see `once(_:)`.
-    private(set) var tokens: (@Sendable () -> IdempotencyToken)?
+    var tokens: (@Sendable () -> IdempotencyToken)?
 
     /// Connects to the cluster that has these nodes, each written as `host`, `host:port` or
     /// `[ipv6]:port`. One that is up is enough to find the others.
@@ -45,6 +53,7 @@ public struct Martlet: Sendable {
             throw ClientError(.busy, "the system refuses: \(error)", .notDone)
         }
         timeout = configuration.timeout
+        (configured, consistency) = (configuration.consistency, configuration.consistency)
     }
 
     init(carrier: any Carrier, timeout: Duration = .seconds(5)) {
@@ -55,9 +64,11 @@ public struct Martlet: Sendable {
     /// The same client for calls that may take longer, or must not take so long.
     ///
     ///     try await client.with(timeout: .milliseconds(50)).get("greeting")
+    ///
+    /// It takes precedence over any ``Consistency/timeout``, in whichever order they are given.
     public func with(timeout: Duration) -> Martlet {
         var client = self
-        client.timeout = timeout
+        (client.timeout, client.isTimeoutExplicit) = (timeout, true)
         return client
     }
 
@@ -66,6 +77,7 @@ public struct Martlet: Sendable {
     ///     try await client.with(consistency: Consistency(w: .all, dw: .all)).incr("paid")
     public func with(consistency: Consistency) -> Martlet {
         var client = patient(consistency)
+        client.consistency = consistency.filled(from: configured)
         client.options = consistency.allWords.map(\.storedBytes)
         return client
     }
@@ -87,7 +99,18 @@ public struct Martlet: Sendable {
 
     /// Where a node is told how long to wait, it is left the time to say what came of that.
     func patient(_ consistency: Consistency) -> Martlet {
-        consistency.timeout.map { with(timeout: $0 + .seconds(1)) } ?? self
+        guard !isTimeoutExplicit, let nodeTimeout = consistency.timeout else { return self }
+        var client = self
+        client.timeout = nodeTimeout + .seconds(1)
+        return client
+    }
+
+    /// Sets the password for the connections that this client and its copies open from now on.
+    ///
+    /// Open connections stay authenticated and calls in flight are not disturbed. Connections that
+    /// were refused are tried again at once.
+    public func setPassword(_ password: String?) {
+        carrier.setHello(Configuration.hello(password: password))
     }
 
     /// Waits until all calls under way are answered, then closes all connections. Calls that come
@@ -106,7 +129,7 @@ public struct Martlet: Sendable {
         let command = Command(
             words.map(\.storedBytes), options: key == nil ? [] : options + more, key: key?.bytes,
             isRead: true)
-        return try await carrier.carry(command, within: timeout)
+        return try await send(command)
     }
 
     func write(
@@ -118,6 +141,13 @@ public struct Martlet: Sendable {
         let options = key == nil ? [] : options + (tokens?().words ?? [])
         var command = Command(words.map(\.storedBytes), options: options, key: key?.bytes)
         command.hasToken = tokens != nil
+        return try await send(command)
+    }
+
+    /// Sends a command, on a connection of its own if its reply can hold many values.
+    func send(_ command: consuming Command) async throws(ClientError) -> RESP.Reply {
+        if command.valueCount > BatchWindow.initial { command.lease = Lease(.only) }
+        command.finalCode = finalCode
         return try await carrier.carry(command, within: timeout)
     }
 }

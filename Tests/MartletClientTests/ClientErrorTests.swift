@@ -64,7 +64,9 @@ import Testing
                 text += try String(contentsOf: file, encoding: .utf8)
             }
         }
-        for words in ErrorLine.refusals + [ErrorLine.partly, ErrorLine.late] {
+        for words in ErrorLine.refusals + [
+            ErrorLine.partly, ErrorLine.late, ClientError.replyDropped,
+        ] {
             #expect(text.contains(words), "no node says '\(words)' any more")
         }
     }

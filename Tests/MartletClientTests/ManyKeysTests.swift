@@ -26,6 +26,35 @@ import Testing
         #expect(try await client.mget([]) == [])
     }
 
+    @Test(arguments: [3, 40, 1000])
+    func `long reads are split until their replies fit`(countMax: Int) async throws {
+        let client = Martlet(carrier: Echo(slots: nil, countMax: countMax), timeout: .seconds(600))
+        let names = (0..<300).map { "k\($0)" }
+        #expect(try await client.mget(names.map { Key($0) }) == names)
+        var pipeline = Pipeline()
+        for name in names { pipeline.get(Key(name)) }
+        #expect(try await client.execute(pipeline).map(\.text) == names)
+    }
+
+    @Test func `batches grow only while values are small`() {
+        var window = BatchWindow()
+        window.noteAnswer(largest: 100)
+        #expect(window.count == 256)
+        window.noteAnswer(largest: 1 << 20)
+        #expect(window.count == 8)
+    }
+
+    @Test func `a long reply that cannot be split gets a connection of its own`() async throws {
+        let recorder = Recorder([.array([]), .array([])])
+        let keys = (0..<33).map { Key("k\($0)") }
+        _ = try await Martlet(carrier: recorder).command(words: ["MGET"] + keys, isRead: true)
+        var pipeline = Pipeline()
+        pipeline.incr("count")
+        for key in keys { pipeline.get(key) }
+        _ = try await Martlet(carrier: recorder).execute(pipeline)
+        #expect(recorder.commands.map(\.lease?.role) == [.only, .only])
+    }
+
     @Test func `one part that fails fails all`() async {
         let replies = [
             Reply.array([.bulk("1")]), .error("NOQUORUM 1 of 2 replicas can be reached"),
@@ -57,15 +86,18 @@ import Testing
 /// Every key has its own name as its value.
 private struct Echo: Carrier {
     let slots: SlotTable?
+    /// A longer reply closes the connection.
+    var countMax = Int.max
 
     func carry(
         _ command: Command, within timeout: Duration
     ) async throws(ClientError) -> RESP.Reply {
-        var parser = ReplyParser()
-        parser.append(command.bytes)
-        guard case .reply(.array(let words)) = parser.next() else { return .null }
-        return .array(Array(words.dropFirst()))
+        let keys = Command.read(command.bytes).flatMap { $0.dropFirst() }
+        guard keys.count <= countMax else { throw ClientError(.disconnected, "closed", .notDone) }
+        return .array(keys.map { .bulk($0) })
     }
 
+    func release(_ lease: Lease.ID) {}
+    func setHello(_ hello: [UInt8]) {}
     func close() async {}
 }

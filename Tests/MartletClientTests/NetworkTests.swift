@@ -6,7 +6,10 @@ import Testing
 /// The shell with real sockets, and servers that are none.
 @Suite struct NetworkTests {
     private func client(_ server: OddServer) throws -> Martlet {
-        try Martlet("127.0.0.1:\(server.port)").with(timeout: .milliseconds(300))
+        var configuration = Martlet.Configuration(nodes: ["127.0.0.1:\(server.port)"])
+        // The server takes one connection at a time.
+        configuration.isolatesReads = false
+        return try Martlet(configuration).with(timeout: .milliseconds(300))
     }
 
     private func failure(_ client: Martlet) async -> ClientError? {
@@ -70,6 +73,26 @@ import Testing
         let task = Task { await failure(client) }
         task.cancel()
         #expect(await task.value?.code == .cancelled)
+    }
+
+    @Test func `a task that is cancelled already sends nothing`() async throws {
+        let server = try OddServer { connection in
+            var bytes = [UInt8](repeating: 0, count: 4096)
+            while case let count = unsafe recv(connection, &bytes, bytes.count, 0), count > 0 {
+                for words in Command.read(Array(bytes[..<count])) {
+                    #expect(words != ["SET", "key", "value"])
+                    OddServer.send("+OK\r\n", to: connection)
+                }
+            }
+        }
+        let client = try client(server).with(timeout: .seconds(60))
+        try await client.ping()
+        let task = Task {
+            unsafe withUnsafeCurrentTask { unsafe $0?.cancel() }
+            return await failure(client)
+        }
+        #expect(await task.value?.outcome == .notDone)
+        try await client.ping()
     }
 
     @Test func `a name that nobody has is an error that says so`() async throws {

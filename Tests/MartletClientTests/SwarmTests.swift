@@ -14,6 +14,8 @@ import Testing
         let balancing = Balancing.all[Int(seed) % Balancing.all.count]
         var stage = Stage(Array(Self.nodes.prefix(2)), balancing: balancing, seed: seed) {
             $0.hedgesReads = seed % 3 != 0
+            $0.pool.isolatesReads = seed % 4 == 1
+            $0.pool.exclusiveConnectionsPerNode = 2
             $0.pool.checkNs = seed < 100 ? 1000 * Stage.ms : nil
         }
         var calls: [CallID] = []
@@ -34,9 +36,13 @@ import Testing
             let isRead = random.oneIn(2)
             let name = isRead ? "GET" : "WRITE\(calls.count)"
             let timeoutMs = UInt64.random(in: 1...3000, using: &random)
-            calls.append(stage.call(name, "key\(node)", isRead: isRead, timeoutMs: timeoutMs))
+            let key = "key\(node)".storedBytes
+            var command = Command([name.storedBytes, key], key: key, isRead: isRead)
+            if random.oneIn(5) { command.lease = Lease(.only) }
+            calls.append(stage.call(command, timeoutMs: timeoutMs))
         case 6: calls.randomElement(using: &random).map { stage.apply(.cancelled($0)) }
-        case 7..<10: stage.greet(node)
+        case 7: stage.greetAll()
+        case 8..<10: stage.greet(node)
         case 10: stage.lose(node)
         case 11: stage.pass(ms: UInt64.random(in: 0...1500, using: &random))
         case 12:

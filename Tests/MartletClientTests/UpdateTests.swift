@@ -9,25 +9,26 @@ import Testing
     }
 
     @Test func `siblings are replaced by what is made of them`() async throws {
-        let recorder = Recorder([siblings("1", "a", "b"), .bulk("2")])
+        let recorder = Recorder([siblings("1", "a", "b"), .integer(-1), .bulk("2")])
         let now = try await Martlet(carrier: recorder).update("k", as: String.self) {
             $0.joined(separator: "+")
         }
         #expect(now == Versioned(values: ["a+b"], context: CausalContext(bytes: Array("2".utf8))))
-        #expect(recorder.texts == ["DGET k", "DPUT k 1 a+b"])
+        #expect(recorder.texts == ["DGET k", "PEXPIRETIME k", "DPUT k 1 a+b"])
     }
 
     @Test func `nothing made of them deletes them`() async throws {
-        let recorder = Recorder([siblings("1", "a"), .bulk("2")])
+        let recorder = Recorder([siblings("1", "a"), .integer(-1), .bulk("2")])
         let now = try await Martlet(carrier: recorder).update("k", as: String.self) { _ in nil
         }
         #expect(now.values == [])
-        #expect(recorder.texts == ["DGET k", "DDEL k 1"])
+        #expect(recorder.texts == ["DGET k", "PEXPIRETIME k", "DDEL k 1"])
     }
 
     @Test func `a write that was refused is begun anew with what is there then`() async throws {
         let recorder = Recorder([
-            siblings("1", "a"), .error("DISKFULL the disk is nearly full"), siblings("3", "b"),
+            siblings("1", "a"), .integer(-1), .error("DISKFULL the disk is nearly full"),
+            siblings("3", "b"), .integer(-1),
             .bulk("4"),
         ])
         let now = try await Martlet(carrier: recorder).update("k", as: String.self) {
@@ -39,13 +40,40 @@ import Testing
 
     @Test func `a write that may have been made is not merged twice`() async {
         let recorder = Recorder([
-            siblings("1", "a"), .error("NOQUORUM 1 of 2 replicas answered in 1000 ms"),
+            siblings("1", "a"), .integer(-1),
+            .error("NOQUORUM 1 of 2 replicas answered in 1000 ms"),
         ])
         let client = Martlet(carrier: recorder)
         await #expect(throws: ClientError.self) {
             try await client.update("k", as: String.self) { $0.joined() + "!" }
         }
-        #expect(recorder.commands.count == 2)
+        #expect(recorder.commands.count == 3)
+    }
+
+    @Test func `the expiry is written back in one transaction with the value`() async throws {
+        let recorder = Recorder([
+            siblings("1", "a"), .integer(99), .exec(2, .array([.bulk("2"), .integer(1)])),
+        ])
+        try await Martlet(carrier: recorder).update("k", as: String.self) { $0.joined() + "!" }
+        #expect(recorder.allTexts.suffix(4) == ["MULTI", "DPUT k 1 a!", "PEXPIREAT k 99", "EXEC"])
+    }
+
+    @Test func `a value that expires between the two reads is not merged`() async throws {
+        let recorder = Recorder([siblings("1", "a"), .integer(-2), siblings("1"), .bulk("2")])
+        try await Martlet(carrier: recorder).update("k", as: String.self) { $0.joined() + "!" }
+        #expect(recorder.texts.last == "DPUT k 1 !")
+    }
+
+    @Test func `with a token, value and expiry have one each, and a missing expiry is an error`()
+        async
+    {
+        let recorder = Recorder([.bulk("2"), .error("NOQUORUM 1 of 2 replicas can be reached")])
+        let client = Martlet(carrier: recorder).once(IdempotencyToken("9:t"))
+        let error = await #expect(throws: ClientError.self) {
+            try await client.put("k", "v", replacing: .nothing, expiry: .after(.seconds(1)))
+        }
+        #expect(error?.outcome == .unknown)
+        #expect(recorder.texts.last == "DCALL ONCE t/expiry UNTIL 9 DO PEXPIRE k 1000")
     }
 }
 

@@ -41,6 +41,10 @@ public enum TimeToLive: Sendable, Hashable {
     case absent
     case unlimited
     case limited(Duration)
+
+    init(pttl: Int) {
+        self = pttl == -2 ? .absent : pttl == -1 ? .unlimited : .limited(.milliseconds(pttl))
+    }
 }
 
 /// In which case a deadline is changed.
@@ -90,11 +94,7 @@ extension Martlet {
     }
 
     public func ttl(_ key: Key) async throws -> TimeToLive {
-        switch try await read(["PTTL", key], on: key).integer() {
-        case -2: .absent
-        case -1: .unlimited
-        case let ms: .limited(.milliseconds(ms))
-        }
+        TimeToLive(pttl: try await read(["PTTL", key], on: key).integer())
     }
 
     /// When the value goes, in milliseconds since 1970; nil when it stays, or is not there.
@@ -105,5 +105,5 @@ extension Martlet {
 }
 
 extension ExpiryCondition? {
-    fileprivate var words: [any StoredValue] { map { [$0.rawValue] } ?? [] }
+    var words: [any StoredValue] { map { [$0.rawValue] } ?? [] }
 }

@@ -22,7 +22,7 @@ extension Martlet {
 
     /// Sets a value that replaces what `context` has seen. What came meanwhile stays beside it.
     ///
-    /// Returns the context that has seen this value, too.
+    /// Like `set`, it removes the key's expiry. Returns the context that has seen this value, too.
     @discardableResult
     public func put(
         _ key: Key, _ value: some StoredValue, replacing context: CausalContext,
@@ -31,6 +31,18 @@ extension Martlet {
         let words = ["DPUT", key, context.bytes, value] + consistency.writeWords
         let reply = try await patient(consistency).write(words, on: key)
         return CausalContext(bytes: try reply.existingValue([UInt8].self))
+    }
+
+    /// The same, and sets the key's expiry, which applies to all its siblings.
+    ///
+    /// Value and expiry are two writes: see <doc:Promises>.
+    @discardableResult
+    public func put(
+        _ key: Key, _ value: some StoredValue, replacing context: CausalContext, expiry: Expiry,
+        consistency: Consistency = Consistency()
+    ) async throws -> CausalContext {
+        try await ExpiringPut(patient(consistency), key, consistency)
+            .run(value, replacing: context, expiry: expiry)
     }
 
     /// Deletes the values that `context` has seen. What came meanwhile stays.
@@ -53,14 +65,26 @@ extension Martlet {
     /// for the next one. A write that was refused is begun anew, with what is there by then, so
     /// `merge` may be called several times. One whose outcome is unknown is not: it might be merged
     /// twice.
+    ///
+    /// The key keeps its expiry.
     @discardableResult
     public func update<Value: StoredValue>(
         _ key: Key, as type: Value.Type = Value.self, consistency: Consistency = Consistency(),
         _ merge: ([Value]) throws -> Value?
     ) async throws -> Versioned<Value> {
+        try await update(key, as: type, expiry: .unchanged, consistency: consistency, merge)
+    }
+
+    /// The same, and sets the key's expiry. Any but `.unchanged` saves a read.
+    @discardableResult
+    public func update<Value: StoredValue>(
+        _ key: Key, as type: Value.Type = Value.self, expiry: Expiry,
+        consistency: Consistency = Consistency(), _ merge: ([Value]) throws -> Value?
+    ) async throws -> Versioned<Value> {
         var attempts = 0
         while true {
-            let seen = try await getVersioned(key, as: type, consistency: consistency)
+            let (seen, expiry) = try await ExpiringPut(patient(consistency), key, consistency)
+                .read(as: type, resolving: expiry)
             let merged = try merge(seen.values)
             attempts += 1
             do {
@@ -70,7 +94,7 @@ extension Martlet {
                     return Versioned(values: [], context: context)
                 }
                 let context = try await put(
-                    key, merged, replacing: seen.context, consistency: consistency)
+                    key, merged, replacing: seen.context, expiry: expiry, consistency: consistency)
                 return Versioned(values: [merged], context: context)
             } catch let error as ClientError where error.isRetryable {
                 guard attempts < Self.updatesMax else { throw error }

@@ -5,7 +5,8 @@ extension Martlet {
     /// The values of many keys, in their order; nil where there is none.
     ///
     /// The keys are divided among the nodes that hold them, which are asked at the same time. If
-    /// one part fails, all does.
+    /// one part fails, all does. A part of more than 32 keys is read in several batches, whose
+    /// sizes follow those of the values.
     public func mget<Value: StoredValue>(
         _ keys: [Key], as type: Value.Type = String.self
     ) async throws -> [Value?] {
@@ -56,17 +57,15 @@ extension Martlet {
     private func get<Value: StoredValue>(
         _ part: Part, of keys: [Key], as type: Value.Type
     ) async -> Result<(places: [Int], values: [Value?]), ClientError> {
-        let wanted = part.places.map { keys[$0].bytes }
-        let command = Command(
-            [Array("MGET".utf8)] + wanted, options: options, key: wanted.first, node: part.node,
-            isRead: true)
+        let (replies, failure) = await BatchedRead(client: self, count: part.places.count).run {
+            let wanted = part.places[$0].map { keys[$0].bytes }
+            return Command(
+                [Array("MGET".utf8)] + wanted, options: options, key: wanted.first,
+                node: part.node, isRead: true)
+        }
+        if let failure { return .failure(failure) }
         do throws(ClientError) {
-            let reply = try await carrier.carry(command, within: timeout)
-            let values = try reply.values(type)
-            guard values.count == wanted.count else {
-                throw reply.unexpected("\(values.count) values for \(wanted.count) keys")
-            }
-            return .success((part.places, values))
+            return .success((part.places, try RESP.Reply.array(replies).values(type)))
         } catch {
             return .failure(error)
         }

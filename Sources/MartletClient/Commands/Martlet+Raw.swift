@@ -5,12 +5,13 @@ extension Martlet {
     ///
     ///     let usage = try await client.command("MEMORY", "USAGE", "cart", isRead: true)
     ///
-    /// The replicas of `key` are asked first, though any node takes any command. One that changes
-    /// nothing, `isRead`, is sent again when an answer does not come.
+    /// The replicas of `key` are asked first, though any node takes any command. Without `key`, the
+    /// command's first key is used. One that changes nothing, `isRead`, is sent again when an
+    /// answer does not come.
     ///
     /// Commands that change what a connection means, such as `MULTI` or `CONSISTENCY`, are refused:
-    /// connections are shared by all calls. `SCAN`, `KEYS`, `RANDOMKEY` and `DBSIZE` cover the
-    /// whole cluster, also in cluster mode.
+    /// connections are shared by all calls. See <doc:Transactions> for `MULTI` and `WATCH`. `SCAN`,
+    /// `KEYS`, `RANDOMKEY` and `DBSIZE` cover the whole cluster, also in cluster mode.
     public func command(
         _ words: any StoredValue..., on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
@@ -21,10 +22,12 @@ extension Martlet {
     public func command(
         words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
-        try Self.checkShareable(words.map(\.storedBytes))
-        if Self.commandsOnAllKeys.contains(Keyword(words[0].storedBytes)) {
+        let words = words.map(\.storedBytes)
+        try Self.checkShareable(words)
+        if Self.commandsOnAllKeys.contains(Keyword(words[0])) {
             return Response(try await readAllKeys(words))
         }
+        let key = key ?? CommandShape.key(in: words).map { Key($0) }
         let reply = try await isRead ? read(words, on: key) : write(words, on: key)
         return Response(reply)
     }

@@ -24,7 +24,7 @@ extension Martlet {
         _ key: Key, to value: some StoredValue, if condition: SetCondition? = nil,
         expiry: Expiry = .never
     ) async throws -> Bool {
-        let reply = try await write(setting(key, value, condition, expiry), on: key)
+        let reply = try await write(Self.setting(key, value, condition, expiry), on: key)
         return reply == .null ? false : try reply.status() == "OK"
     }
 
@@ -33,10 +33,10 @@ extension Martlet {
         _ key: Key, to value: some StoredValue, if condition: SetCondition? = nil,
         expiry: Expiry = .never, returning type: Value.Type
     ) async throws -> Value? {
-        try await write(setting(key, value, condition, expiry) + ["GET"], on: key).value(type)
+        try await write(Self.setting(key, value, condition, expiry) + ["GET"], on: key).value(type)
     }
 
-    private func setting(
+    static func setting(
         _ key: Key, _ value: some StoredValue, _ condition: SetCondition?, _ expiry: Expiry
     ) -> [any StoredValue] {
         ["SET", key, value] + (condition.map { [$0.rawValue] } ?? []) + expiry.wordsOfSet
@@ -58,20 +58,23 @@ extension Martlet {
 
     /// Sets many values. Each is set by itself: others may see some before the rest.
     public func mset(_ values: [Key: any StoredValue]) async throws {
-        guard let first = values.first?.key else { return }
-        let reply = try await write(["MSET"] + Self.pairs(values), on: first)
-        _ = try reply.status()
+        guard !values.isEmpty else { return }
+        _ = try await write("MSET", pairs: values).status()
     }
 
     /// Sets many values if none of the keys has one. Returns whether it did.
     @discardableResult
     public func msetnx(_ values: [Key: any StoredValue]) async throws -> Bool {
-        guard let first = values.first?.key else { return true }
-        return try await write(["MSETNX"] + Self.pairs(values), on: first).flag()
+        guard !values.isEmpty else { return true }
+        return try await write("MSETNX", pairs: values).flag()
     }
 
-    private static func pairs(_ values: [Key: any StoredValue]) -> [any StoredValue] {
-        values.flatMap { key, value in [key, value] as [any StoredValue] }
+    /// Sorts by key: an idempotency token is bound to the command's bytes, and the order of a
+    /// dictionary differs between processes.
+    private func write(_ name: String, pairs: [Key: any StoredValue]) async throws -> RESP.Reply {
+        let sorted = pairs.sorted { $0.key.bytes.lexicographicallyPrecedes($1.key.bytes) }
+        let words = sorted.flatMap { key, value in [key, value] as [any StoredValue] }
+        return try await write([name] + words, on: sorted.first?.key)
     }
 
     // MARK: Parts of values

@@ -6,13 +6,20 @@ internal import RESP
 ///     var pipeline = Pipeline()
 ///     pipeline.set("greeting", to: "hello")
 ///     pipeline.incr("visits")
+///     let name = pipeline.add(.get("name"))
 ///     let responses = try await client.execute(pipeline)
+///     print(try responses[name] ?? "nobody")
+///
+/// ``Martlet/transaction(_:)`` sends the same commands between `MULTI` and `EXEC`.
 public struct Pipeline: Sendable {
     private struct Step {
         /// Where its words are in `bytes`, behind the line that counts them.
         let words: Range<Int>
         let wordCount: Int
         let slot: UInt16?
+        let isRead: Bool
+        /// See `Command.valueCount`.
+        let valueCount: Int
     }
 
     private static let names = (
@@ -31,6 +38,13 @@ public struct Pipeline: Sendable {
     }
 
     public var count: Int { steps.count }
+
+    /// Appends a typed command. The handle finds its result among the responses.
+    @discardableResult
+    public mutating func add<Value>(_ operation: Operation<Value>) -> Handle<Value> {
+        append(operation.words, on: operation.key, isRead: operation.isRead)
+        return Handle(place: count - 1, decode: operation.decode)
+    }
 
     public mutating func get(_ key: Key) { append(Self.names.get, key, isRead: true) }
 
@@ -51,13 +65,22 @@ public struct Pipeline: Sendable {
     ) throws {
         let words = words.map(\.storedBytes)
         try Martlet.checkShareable(words)
-        append(words.count, on: key, isRead: isRead) { for word in words { $0.appendWord(word) } }
+        append(words, on: key, isRead: isRead)
+    }
+
+    mutating func append(_ words: [[UInt8]], on key: Key?, isRead: Bool) {
+        let key = key ?? CommandShape.key(in: words).map { Key($0) }
+        append(words.count, on: key, isRead: isRead, valueCount: CommandShape.valueCount(of: words))
+        {
+            for word in words { $0.appendWord(word) }
+        }
     }
 
     private mutating func append(
         _ name: [UInt8], _ key: Key, _ argument: [UInt8]? = nil, isRead: Bool = false
     ) {
-        append(argument == nil ? 2 : 3, on: key, isRead: isRead) { bytes in
+        append(argument == nil ? 2 : 3, on: key, isRead: isRead, valueCount: isRead ? 1 : 0) {
+            bytes in
             bytes.appendWord(name)
             bytes.appendWord(key.bytes)
             if let argument { bytes.appendWord(argument) }
@@ -65,13 +88,17 @@ public struct Pipeline: Sendable {
     }
 
     private mutating func append(
-        _ wordCount: Int, on key: Key?, isRead: Bool, _ write: (inout [UInt8]) -> Void
+        _ wordCount: Int, on key: Key?, isRead: Bool, valueCount: Int,
+        _ write: (inout [UInt8]) -> Void
     ) {
         bytes.appendHead("*", wordCount)
         let start = bytes.count
         write(&bytes)
         let slot = key.map { HashSlots.slot(of: $0.bytes) }
-        steps.append(Step(words: start..<bytes.count, wordCount: wordCount, slot: slot))
+        steps.append(
+            Step(
+                words: start..<bytes.count, wordCount: wordCount, slot: slot, isRead: isRead,
+                valueCount: valueCount))
         if !isRead { self.isRead = false }
     }
 
@@ -95,7 +122,9 @@ public struct Pipeline: Sendable {
     /// - Parameter options: of a `DCALL` around each command on a key.
     func encode(_ part: Martlet.Part?, options: [[UInt8]]) -> Command {
         guard part != nil || !options.isEmpty else {
-            return Command(pipeline: bytes, count: count, node: nil, isRead: isRead)
+            var command = Command(pipeline: bytes, count: count, node: nil, isRead: isRead)
+            command.valueCount = steps.reduce(0) { $0 + $1.valueCount }
+            return command
         }
         let places = part?.places ?? Array(steps.indices)
         let call = options.isEmpty ? [] : Command.call(options)
@@ -106,7 +135,64 @@ public struct Pipeline: Sendable {
             for word in before { encoded.appendWord(word) }
             encoded += bytes[steps[place].words]
         }
-        return Command(pipeline: encoded, count: places.count, node: part?.node, isRead: isRead)
+        var command = Command(
+            pipeline: encoded, count: places.count, node: part?.node, isRead: isRead)
+        command.valueCount = places.reduce(0) { $0 + steps[$1].valueCount }
+        return command
+    }
+
+    /// All commands between `MULTI` and `EXEC`.
+    var transaction: Command {
+        let (multi, exec) = (["MULTI".storedBytes], ["EXEC".storedBytes])
+        return Command(
+            pipeline: Command.encode(multi) + bytes + Command.encode(exec), count: count + 2,
+            node: nil, isRead: isRead, slot: steps.lazy.compactMap(\.slot).first, name: "EXEC")
+    }
+
+    /// The first error among `responses`, with the outcome of all writes together; nil if there is
+    /// none.
+    func failure(in responses: [Response]) -> ClientError? {
+        let errors = responses.map { response -> ClientError? in
+            if case .error(let error) = response { error } else { nil }
+        }
+        guard let place = errors.firstIndex(where: { $0 != nil }), let first = errors[place]
+        else { return nil }
+        let writes = zip(steps, errors).filter { !$0.0.isRead }.map { $0.1?.outcome ?? .done }
+        let outcome: ClientError.Outcome =
+            writes.allSatisfy { $0 == .notDone }
+            ? .notDone : writes.allSatisfy { $0 == .done } ? .done : .unknown
+        return ClientError(
+            first.code, "command \(place + 1) of \(count): \(first.message)", outcome,
+            isRetryable: outcome == .notDone && errors.allSatisfy { $0?.isRetryable ?? true })
+    }
+
+    /// Sends the commands of `part`, or all. Only reads are split into batches: a later batch may
+    /// go to another node, where it could overtake a write.
+    fileprivate func send(_ part: Martlet.Part?, by client: Martlet) async -> [Response] {
+        let total = part?.places.count ?? count
+        var replies: [RESP.Reply] = []
+        var failure: ClientError?
+        if isRead {
+            let read = BatchedRead(client: client, count: total) {
+                steps[part?.places[$0] ?? $0].valueCount
+            }
+            (replies, failure) = await read.run { batch in
+                guard batch.count < total else { return encode(part, options: client.options) }
+                let places = batch.map { part?.places[$0] ?? $0 }
+                return encode(
+                    Martlet.Part(node: part?.node, places: places), options: client.options)
+            }
+        } else {
+            do throws(ClientError) {
+                replies = try await client.send(encode(part, options: client.options)).items()
+            } catch {
+                failure = error
+            }
+        }
+        let rest = failure.map {
+            Array(repeating: Response.error($0), count: total - replies.count)
+        }
+        return replies.map { Response($0, isRead: isRead) } + (rest ?? [])
     }
 }
 
@@ -122,29 +208,17 @@ extension Martlet {
         }
         guard pipeline.count > 0 else { return [] }
         guard let slots = carrier.slots, !slots.isEverywhere else {
-            return await responses(to: pipeline.encode(nil, options: options))
+            return await pipeline.send(nil, by: self)
         }
         return await withTaskGroup(of: ([Int], [Response]).self) { group in
             for part in pipeline.divide(by: slots) {
-                let command = pipeline.encode(part, options: options)
-                group.addTask { (part.places, await responses(to: command)) }
+                group.addTask { (part.places, await pipeline.send(part, by: self)) }
             }
             var all = [Response](repeating: .null, count: pipeline.count)
             for await (places, responses) in group {
                 for (place, response) in zip(places, responses) { all[place] = response }
             }
             return all
-        }
-    }
-
-    private func responses(to command: Command) async -> [Response] {
-        do throws(ClientError) {
-            return try await carrier.carry(command, within: timeout).items().map { reply in
-                guard case .error(let text) = reply else { return Response(reply) }
-                return .error(ClientError(node: text, isRead: command.isRead))
-            }
-        } catch {
-            return Array(repeating: .error(error), count: command.pipelined ?? 0)
         }
     }
 }

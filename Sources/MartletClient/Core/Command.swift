@@ -8,13 +8,19 @@ struct Command: Sendable {
     /// The slot of its key: the nodes that hold it have no need to hand the command on.
     let slot: UInt16?
     /// The node that is preferred among all, when the caller has divided work among nodes.
-    let node: Endpoint?
+    var node: Endpoint?
     /// It changes nothing: sending it twice does no harm.
     let isRead: Bool
     /// Neither does it with an idempotency token.
     var hasToken = false
     /// How many commands a pipeline has: it is answered by the array of their replies.
     private(set) var pipelined: Int?
+    /// How many stored values the reply can hold.
+    var valueCount = 0
+    /// Set if it needs a connection of its own.
+    var lease: Lease?
+    /// An error that the caller handles, so that it is not retried.
+    var finalCode: ClientError.Code?
     private let firstWord: [UInt8]
 
     /// - Parameter options: of a `DCALL` around it; none for the command by itself.
@@ -25,6 +31,7 @@ struct Command: Sendable {
         bytes = Self.encode(options.isEmpty ? words : Self.call(options) + words)
         slot = key.map { HashSlots.slot(of: $0) }
         firstWord = words.first ?? []
+        valueCount = CommandShape.valueCount(of: words)
         self.node = node
         self.isRead = isRead
     }
@@ -35,18 +42,18 @@ struct Command: Sendable {
         (slot, node, isRead, firstWord) = (nil, nil, true, words.first ?? [])
     }
 
-    init(pipeline bytes: [UInt8], count: Int, node: Endpoint?, isRead: Bool) {
+    init(
+        pipeline bytes: [UInt8], count: Int, node: Endpoint?, isRead: Bool, slot: UInt16? = nil,
+        name: String = "PIPELINE"
+    ) {
         self.bytes = bytes
         self.node = node
         self.isRead = isRead
-        (slot, pipelined, firstWord) = (nil, count, [])
+        (self.slot, pipelined, firstWord) = (slot, count, Array(name.utf8))
     }
 
     /// Its first word, in capitals.
-    var name: String {
-        guard pipelined == nil else { return "PIPELINE" }
-        return String(decoding: firstWord.prefix(64), as: UTF8.self).uppercased()
-    }
+    var name: String { String(decoding: firstWord.prefix(64), as: UTF8.self).uppercased() }
 
     /// The words before a command that has options of its own.
     static func call(_ options: [[UInt8]]) -> [[UInt8]] {

@@ -26,7 +26,8 @@ struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     /// - Parameter suffix: empty, or a colon and a port.
     private init?(_ host: Substring, _ suffix: Substring) {
         // A NUL would end the name early on its way to the resolver.
-        guard !host.isEmpty, !host.utf8.contains(0) else { return nil }
+        // What precedes an `@` is a credential, which errors and events must not show.
+        guard !host.isEmpty, !host.utf8.contains(0), !host.contains("@") else { return nil }
         guard !suffix.isEmpty else {
             self.init(host: String(host), port: Self.usualPort)
             return

@@ -57,6 +57,13 @@ struct Link: Sendable {
     private static let patienceMinNs: UInt64 = 5_000_000_000
 
     let endpoint: Endpoint
+    let lane: Lane
+    /// Who uses an exclusive connection; nil while it is free.
+    var lease: Lease.ID?
+    /// See `Lease.consistency`.
+    var consistency: [[UInt8]] = []
+    /// The node has rejected a request as malformed or too large, and executes nothing after it.
+    private(set) var hasStoppedReading = false
     /// Its node's place in the slot table; nil when that does not have it.
     var node: Int?
     var health = Health()
@@ -68,22 +75,25 @@ struct Link: Sendable {
     private var unansweredSize = 0
     private var parser = ReplyParser()
     /// Bytes of the reply that is still coming.
-    private var partSize = 0
+    private(set) var partSize = 0
     /// The replies so far of the pipeline whose turn it is.
     private var gathered: [RESP.Reply] = []
     private var heardNs: UInt64 = 0
     private var latency = Latency()
     private var zone: String?
 
-    init(to endpoint: Endpoint, nowNs: UInt64) {
+    init(to endpoint: Endpoint, in lane: Lane, nowNs: UInt64) {
         self.endpoint = endpoint
+        self.lane = lane
         state = .resting(untilNs: nowNs)
     }
 
     // MARK: What others ask
 
     var isReady: Bool { state == .ready }
+    var isOpening: Bool { if case .opening = state { true } else { false } }
     var isIdle: Bool { expectations.isEmpty }
+    var outstanding: Int { expectations.count }
 
     /// Whether it can take another call now, of any size.
     var hasRoom: Bool {
@@ -100,9 +110,13 @@ struct Link: Sendable {
     /// Since when it is ready and has had nothing to do; nil where that is not so.
     var idleSinceNs: UInt64? { isReady && isIdle ? heardNs : nil }
 
-    func isSilent(nowNs: UInt64) -> Bool {
+    func isSilent(forNs: UInt64 = silenceNs, nowNs: UInt64) -> Bool {
         guard let next = expectations.first else { return false }
-        return nowNs > max(next.sentNs, heardNs) + Self.silenceNs
+        return nowNs > max(next.sentNs, heardNs) + forNs
+    }
+
+    func isUnhealthy(nowNs: UInt64) -> Bool {
+        isSilent(nowNs: nowNs) || health.isEjected(nowNs: nowNs)
     }
 
     /// When it is to be dialled, or given up; nil when it waits for nothing.
@@ -152,6 +166,9 @@ struct Link: Sendable {
             case .reply(.push(let words)):
                 partSize = 0
                 if words.first == .bulk("ring") { replies.append((.ringChange, .null)) }
+            case .reply(.error(let text)) where isReady && text.hasPrefix("ERR Protocol error:"):
+                reject(text, into: &replies)
+                throw ClientError(.disconnected, "the node has rejected a request", .unknown)
             case .reply(var reply):
                 if let count = expectations.first?.pipelined {
                     if gathered.isEmpty { gathered.reserveCapacity(count) }
@@ -176,20 +193,43 @@ struct Link: Sendable {
         }
     }
 
+    /// Answers the call that has exceeded a limit of the node's parser. The node closes the
+    /// connection next, so nothing more may be sent on it.
+    private mutating func reject(_ text: String, into replies: inout [(Recipient, RESP.Reply)]) {
+        guard let next = expectations.popFirst() else { return }
+        hasStoppedReading = true
+        var reply = RESP.Reply.error(
+            "\(text): the command exceeds the node's 'value-max', 'command-max' or argument limit")
+        if let count = next.pipelined {
+            let skipped = RESP.Reply.error("ERR not executed: an earlier command was too large")
+            reply = .array(
+                gathered + [reply] + repeatElement(skipped, count: count - gathered.count - 1))
+        }
+        replies.append((next.recipient, reply))
+    }
+
     /// The connection is over: returns the calls that were under way, and rests.
     mutating func lose(restingUntilNs: UInt64) -> [CallID] {
         var calls: [CallID] = []
         while let next = expectations.popFirst() {
             if case .call(let id) = next.recipient { calls.append(id) }
         }
+        reset(restingUntilNs: restingUntilNs)
+        lease = nil
+        failures += 1
+        return calls
+    }
+
+    /// Forgets the connection, without counting that as a failure.
+    mutating func reset(restingUntilNs: UInt64) {
+        expectations = FIFO()
         unansweredSize = 0
         partSize = 0
+        hasStoppedReading = false
         gathered = []
         parser = ReplyParser()
         latency = Latency()
-        failures += 1
         state = .resting(untilNs: restingUntilNs)
-        return calls
     }
 
     private mutating func greeted(_ reply: RESP.Reply, nowNs: UInt64) throws(ClientError) {

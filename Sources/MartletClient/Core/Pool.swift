@@ -9,7 +9,11 @@ internal import RESP
 struct Pool: Sendable {
     struct Settings: Sendable {
         var seeds: [Endpoint]
+        /// In each lane but the exclusive one.
         var connectionsPerNode = 1
+        var exclusiveConnectionsPerNode = 16
+        /// Whether commands that return values are kept out of the main lane.
+        var isolatesReads = false
         /// What a new connection says first, a command each.
         var greeting: [[UInt8]] = []
         /// Whether the slot table is asked for at all; without it calls go to the seeds.
@@ -27,11 +31,14 @@ struct Pool: Sendable {
 
     /// What became of a connection, and of the calls that were under way on it.
     struct Loss: Sendable {
-        let connection: ConnectionID
         let calls: [CallID]
         let error: ClientError
         /// The node was reached, and would not have this client.
         let isRefusal: Bool
+        /// The node has executed none of `calls`.
+        let wereUnread: Bool
+        /// The link as it was before the loss.
+        let link: Link
     }
 
     /// To be connected and greeted. Far more than a healthy node needs, on any continent.
@@ -42,9 +49,21 @@ struct Pool: Sendable {
     /// A node that is restarted is back within a second; one that stays away is asked every two.
     private static let redialling = Backoff(firstNs: 50_000_000, mostNs: 2_000_000_000)
 
-    private let settings: Settings
-    private(set) var links: [Link] = []
+    /// Reply bytes that may be expected on one connection: half of the default
+    /// `client-output-limit`.
+    private static let repliesSizeMax = 32 << 20
+    /// A connection that ends this far into a reply was probably closed for its size.
+    private static let largeReplySize = 32 << 10
+
+    private(set) var settings: Settings
+    var links: [Link] = []
+    /// The shared lanes that are in use.
+    private var lanes: [Lane]
+    /// The largest recent reply outside the main lane. It decays by a sixteenth with each reply.
+    private var replySizeExpected = 0
     private(set) var table: SlotTable?
+    /// Whether some node has answered `CLUSTER SLOTS`, usefully or not.
+    private(set) var hasSlotsReply = false
     private var balancer: Balancer
     private var random: SeededRandom
     private var connections: UInt64 = 0
@@ -58,49 +77,79 @@ struct Pool: Sendable {
 
     init(_ settings: Settings) {
         self.settings = settings
+        lanes = settings.isolatesReads ? [.main, .reads] : [.main]
         balancer = Balancer(settings.balancing, seed: settings.seed)
         random = SeededRandom(seed: settings.seed &+ 1)
     }
 
-    var hasReady: Bool { links.contains { $0.isReady } }
-    func hasReady(besides connection: ConnectionID) -> Bool {
-        links.contains { $0.isReady && $0.connection != connection }
+    func hasReady(in lane: Lane, besides connection: ConnectionID? = nil) -> Bool {
+        links.contains { $0.lane == lane && $0.isReady && $0.connection != connection }
     }
+
     /// Whether some node may still turn out to be there.
-    var isOpening: Bool {
-        links.contains { link in
-            if case .opening = link.state { true } else { false }
+    func isOpening(in lane: Lane) -> Bool { links.contains { $0.lane == lane && $0.isOpening } }
+
+    func link(_ connection: ConnectionID) -> Link? { place(of: connection).map { links[$0] } }
+
+    /// Whether a healthy node other than that of `connection` can take over its calls.
+    func canFailOver(from connection: ConnectionID, nowNs: UInt64) -> Bool {
+        guard let failed = link(connection) else { return false }
+        let lane = failed.lane == .exclusive ? .main : failed.lane
+        return links.contains {
+            $0.lane == lane && $0.isReady && !$0.isUnhealthy(nowNs: nowNs)
+                && $0.endpoint != failed.endpoint
         }
     }
 
     /// When `settle` has something to do.
     var wakeNs: UInt64 {
-        let refreshing = hasReady && settings.followsRing ? refreshAtNs : .max
+        let refreshing = hasReady(in: .main) && settings.followsRing ? refreshAtNs : .max
         return links.reduce(refreshing) { min($0, $1.wakeNs ?? checkAtNs($1)) }
     }
 
-    private func checkAtNs(_ link: Link) -> UInt64 {
+    func checkAtNs(_ link: Link) -> UInt64 {
         guard let checkNs = settings.checkNs, let sinceNs = link.idleSinceNs else { return .max }
         return sinceNs + checkNs
     }
 
     // MARK: Calls
 
+    func lane(of command: Command) -> Lane {
+        guard command.lease == nil else { return .exclusive }
+        guard settings.isolatesReads else { return .main }
+        return command.isRead ? .reads : command.valueCount > 0 ? .mixed : .main
+    }
+
+    /// Connects a shared lane, unless that was done before.
+    mutating func open(_ lane: Lane, _ scope: Scope) {
+        guard lane != .exclusive, !lanes.contains(lane) else { return }
+        lanes.append(lane)
+        connect(to: links.filter { $0.lane == .main }.map(\.endpoint), scope)
+    }
+
     /// The place of the connection that takes `command`; nil when there is none that can.
     ///
     /// Those to replicas of its key go before others, and these before one on which it has just
-    /// failed, that is silent or that fails everything. Last of all counts whether it is warm.
+    /// failed, that is silent or that fails everything, or whose node does so on another
+    /// connection. Last of all counts whether it is warm.
     mutating func choose(
         for command: Command, avoiding last: ConnectionID?, nowNs: UInt64
     ) -> Int? {
         let replicas = command.slot.flatMap { table?.replicas(of: $0) } ?? []
         var best = -1
-        for index in links.indices where links[index].hasRoom {
+        let lane = lane(of: command)
+        let outstandingMax =
+            lane == .main ? Link.callsMax : max(1, Self.repliesSizeMax / max(1, replySizeExpected))
+        var unhealthy: [Endpoint] = []
+        for index in links.indices where links[index].isUnhealthy(nowNs: nowNs) {
+            unhealthy.append(links[index].endpoint)
+        }
+        for index in links.indices where links[index].lane == lane && links[index].hasRoom {
+            guard links[index].outstanding < outstandingMax else { continue }
             let isDoubtful =
-                links[index].connection == last || links[index].isSilent(nowNs: nowNs)
-                || links[index].health.isEjected(nowNs: nowNs)
+                links[index].connection == last || links[index].isUnhealthy(nowNs: nowNs)
             let preference = links[index].node.flatMap { replicas.firstIndex(of: $0) }
-            var rank = isDoubtful ? 0 : 8
+            var rank = isDoubtful ? 0 : unhealthy.contains(links[index].endpoint) ? 8 : 16
             if links[index].node != nil { rank += preference == nil ? 2 : 4 }
             if let wanted = command.node, wanted == links[index].endpoint { rank += 2 }
             if links[index].health.isWarm(nowNs: nowNs, &random) { rank += 1 }
@@ -142,31 +191,51 @@ struct Pool: Sendable {
     /// that.
     mutating func settle(_ scope: inout Scope) -> [Loss] {
         chooseNodes(&scope)
+        dropUnusedLeaseLinks(&scope)
         var losses: [Loss] = []
         for index in links.indices {
             if checkAtNs(links[index]) <= scope.nowNs { ask(["PING"], .check, over: index, &scope) }
             guard let wakeNs = links[index].wakeNs, wakeNs <= scope.nowNs else { continue }
             if case .resting = links[index].state {
-                connections += 1
-                let connection = ConnectionID(rawValue: connections)
-                links[index].dial(as: connection, untilNs: scope.nowNs + Self.openingNs)
-                let link = links[index]
-                scope.effects.append(.dial(connection, link.endpoint, attempt: link.failures))
+                dial(index, &scope)
             } else {
                 let error = ClientError(.disconnected, "no answer", .unknown)
                 losses.append(lose(index, error, &scope))
             }
         }
+        if !losses.isEmpty { dropUnusedLeaseLinks(&scope) }
         refresh(&scope)
         return losses
     }
 
+    mutating func dial(_ index: Int, _ scope: inout Scope) {
+        connections += 1
+        let connection = ConnectionID(rawValue: connections)
+        links[index].dial(as: connection, untilNs: scope.nowNs + Self.openingNs)
+        let link = links[index]
+        scope.effects.append(.dial(connection, link.endpoint, attempt: link.failures))
+    }
+
+    /// Replaces the first command of the greeting. Connections that are not established yet start
+    /// again with it at once.
+    mutating func setHello(_ hello: [UInt8], _ scope: inout Scope) {
+        settings.greeting = [hello] + settings.greeting.dropFirst()
+        for index in links.indices where !links[index].isReady {
+            hangUp(links[index], &scope)
+            links[index].reset(restingUntilNs: scope.nowNs)
+        }
+    }
+
     mutating func connected(_ connection: ConnectionID, _ scope: inout Scope) {
         guard let index = place(of: connection) else { return }
-        for command in settings.greeting {
+        var greeting = settings.greeting
+        if !links[index].consistency.isEmpty {
+            greeting.append(Command.encode([Array("CONSISTENCY".utf8)] + links[index].consistency))
+        }
+        for command in greeting {
             links[index].expect(.greeting, size: command.count, nowNs: scope.nowNs)
         }
-        scope.effects.append(.send(connection, Array(settings.greeting.joined())))
+        scope.effects.append(.send(connection, Array(greeting.joined())))
     }
 
     /// Takes what has arrived. Appends replies to calls; returns what was lost if that was the end.
@@ -185,13 +254,7 @@ struct Pool: Sendable {
         }
         let endpoint = links[index].endpoint
         let loss = failure.map { lose(index, $0, &scope) }
-        if !wasReady, links[index].isReady {
-            scope.effects.append(.tell(.connected(node: endpoint.description)))
-            if settings.watchesRing { ask(["RINGWATCH"], .check, over: index, &scope) }
-            if case .zoneFirst = settings.balancing {
-                ask(["CONFIG", "GET", "zone"], .zone, over: index, &scope)
-            }
-        }
+        if !wasReady, links[index].isReady { noteReady(index, &scope) }
         for (recipient, reply) in replies {
             switch recipient {
             case .greeting, .zone, .check: break
@@ -203,7 +266,11 @@ struct Pool: Sendable {
             case .call(let id):
                 calls.append((id, reply))
                 judge(index, by: reply, &scope)
+                guard links[index].lane == .reads || links[index].lane == .mixed else { continue }
+                replySizeExpected = max(
+                    reply.memorySize, replySizeExpected - replySizeExpected / 16)
             case .slotTable:
+                hasSlotsReply = true
                 guard let told = SlotTable(reply, from: endpoint) else { continue }
                 adopt(told, &scope)
                 guard !isOutdated else { continue }
@@ -236,10 +303,21 @@ struct Pool: Sendable {
         }
     }
 
+    private mutating func noteReady(_ index: Int, _ scope: inout Scope) {
+        if links[index].lane == .main {
+            scope.effects.append(.tell(.connected(node: links[index].endpoint.description)))
+            if settings.watchesRing { ask(["RINGWATCH"], .check, over: index, &scope) }
+        }
+        if case .zoneFirst = settings.balancing, links[index].lane != .exclusive {
+            ask(["CONFIG", "GET", "zone"], .zone, over: index, &scope)
+        }
+    }
+
     private mutating func judge(_ index: Int, by reply: RESP.Reply, _ scope: inout Scope) {
         var error: ClientError?
-        // Of a pipeline the last reply counts.
-        let last = if case .array(let replies) = reply { replies.last } else { Optional(reply) }
+        // Of a pipeline or a transaction the last reply counts.
+        var last = Optional(reply)
+        while case .array(let replies) = last { last = replies.last }
         if case .error(let text) = last { error = ClientError(node: text, isRead: true) }
         guard links[index].health.noteAnswer(error: error?.code, nowNs: scope.nowNs), let error
         else { return }
@@ -251,45 +329,56 @@ struct Pool: Sendable {
         scope.effects.append(.hangUp(link.connection))
     }
 
-    private mutating func lose(
+    mutating func remove(at index: Int, _ scope: inout Scope) {
+        hangUp(links[index], &scope)
+        links.remove(at: index)
+    }
+
+    mutating func lose(
         _ index: Int, _ error: ClientError, _ scope: inout Scope
     ) -> Loss {
         let link = links[index]
         hangUp(link, &scope)
         // Once, and not for each attempt that follows.
-        if link.failures == 0 {
+        if link.failures == 0, link.lane == .main {
             scope.effects.append(.tell(.disconnected(node: link.endpoint.description, error)))
+        }
+        if link.partSize >= Self.largeReplySize, link.lane == .reads || link.lane == .mixed {
+            replySizeExpected = Self.repliesSizeMax
         }
         let pauseNs = Self.redialling.pauseNs(after: link.failures + 1, using: &random)
         let calls = links[index].lose(restingUntilNs: scope.nowNs + pauseNs)
         // Who is there may have changed with it.
         refreshSoon(scope.nowNs)
         return Loss(
-            connection: link.connection, calls: calls,
+            calls: calls,
             error: ClientError(error.code, "\(link.endpoint): \(error.message)", error.outcome),
-            isRefusal: !link.isReady && error.code != .disconnected)
+            isRefusal: !link.isReady && error.code != .disconnected,
+            wereUnread: link.hasStoppedReading, link: link)
     }
 
     /// Leaves nodes that the table does not have while others can be used, and tries the seeds
     /// again when none can.
     private mutating func chooseNodes(_ scope: inout Scope) {
-        guard links.contains(where: { $0.node != nil && $0.isReady }) else {
+        for lane in lanes
+        where !links.contains(where: { $0.lane == lane && $0.node != nil && $0.isReady }) {
             return connect(to: settings.seeds, scope)
         }
         for index in links.indices.reversed()
-        where links[index].node == nil && links[index].isIdle {
-            hangUp(links[index], &scope)
-            links.remove(at: index)
+        where links[index].node == nil && links[index].isIdle && links[index].lane != .exclusive {
+            remove(at: index, &scope)
         }
     }
 
     private mutating func connect(to endpoints: [Endpoint], _ scope: Scope) {
         for endpoint in endpoints {
-            let count = links.count { $0.endpoint == endpoint }
-            for _ in count..<max(count, settings.connectionsPerNode) {
-                var link = Link(to: endpoint, nowNs: scope.nowNs)
-                link.node = table?.nodes.firstIndex(of: endpoint)
-                links.append(link)
+            for lane in lanes {
+                let count = links.count { $0.lane == lane && $0.endpoint == endpoint }
+                for _ in count..<max(count, settings.connectionsPerNode) {
+                    var link = Link(to: endpoint, in: lane, nowNs: scope.nowNs)
+                    link.node = table?.nodes.firstIndex(of: endpoint)
+                    links.append(link)
+                }
             }
         }
     }
@@ -311,11 +400,11 @@ struct Pool: Sendable {
     }
 
     private mutating func refresh(_ scope: inout Scope) {
-        guard refreshAtNs <= scope.nowNs, hasReady, settings.followsRing else { return }
+        guard refreshAtNs <= scope.nowNs, hasReady(in: .main), settings.followsRing else { return }
         // Asked again, of somebody else perhaps, unless there is an answer before.
         refreshAtNs = scope.nowNs + Self.refreshPauseNs
         let able = links.indices.filter {
-            links[$0].hasRoom && !links[$0].isSilent(nowNs: scope.nowNs)
+            links[$0].lane == .main && links[$0].hasRoom && !links[$0].isSilent(nowNs: scope.nowNs)
         }
         guard let index = able.randomElement(using: &random) else { return }
         (askedNs, isOutdated) = (scope.nowNs, false)
@@ -323,7 +412,7 @@ struct Pool: Sendable {
     }
 
     /// Sends a command of the client's own.
-    private mutating func ask(
+    mutating func ask(
         _ words: [String], _ recipient: Link.Recipient, over index: Int, _ scope: inout Scope
     ) {
         let question = Command.encode(words.map { Array($0.utf8) })

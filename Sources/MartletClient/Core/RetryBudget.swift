@@ -1,7 +1,7 @@
 /// Bounds how much repeating adds to a cluster's load when everything fails: each call earns a
-/// fifth of a repetition.
+/// fifth of a repetition. Failover from a single failed node is not charged to it.
 struct RetryBudget: Sendable {
-    /// In fifths. What a calm time saves up is enough for a node with some hundred calls under way.
+    /// In fifths.
     private static let most = 5 * 200
     private var fifths = most
 

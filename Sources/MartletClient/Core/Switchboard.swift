@@ -22,6 +22,10 @@ struct Switchboard: Sendable {
         case called(CallID, Command, deadlineNs: UInt64)
         /// Nobody awaits the answer any more.
         case cancelled(CallID)
+        /// No more commands of this lease will come.
+        case released(Lease.ID)
+        /// New connections begin with this `HELLO`: the password has changed.
+        case helloChanged([UInt8])
         case connected(ConnectionID)
         case received(ConnectionID, [UInt8])
         case lost(ConnectionID, String)
@@ -47,8 +51,10 @@ struct Switchboard: Sendable {
 
     private struct Call: Sendable {
         enum State: Sendable, Equatable {
-            /// For its turn, in `queue`.
+            /// For its turn, in `queues`.
             case waiting
+            /// For the connection of its lease, in `leasing`.
+            case leasing
             /// For the next attempt.
             case resting(untilNs: UInt64)
             case sent(ConnectionID, atNs: UInt64)
@@ -59,7 +65,10 @@ struct Switchboard: Sendable {
         let deadlineNs: UInt64
         var state = State.waiting
         var attempts = 0
+        var isHedged = false
         var last: ConnectionID?
+        /// A node that has not served its lease.
+        var avoided: Endpoint?
         /// What came of the attempt before.
         var trouble: ClientError?
         /// Whether an earlier attempt, with the same token, may have been carried out.
@@ -80,8 +89,10 @@ struct Switchboard: Sendable {
     private let settings: Settings
     private var pool: Pool
     private var calls: [CallID: Call] = [:]
-    /// Calls that wait for a connection with room. Some may be over.
-    private var queue = FIFO<CallID>()
+    /// For each lane, the calls that wait for a connection with room. Some may be over.
+    private var queues = Lane.allCases.map { _ in FIFO<CallID>() }
+    /// Calls whose lease has a connection, or had one. They wait only while it is opening.
+    private var leasing: [CallID] = []
     private var alarms = Alarms<CallID>()
     private var budget = RetryBudget()
     private var random: SeededRandom
@@ -115,6 +126,9 @@ struct Switchboard: Sendable {
             if let call = calls[id] {
                 answer(id, .failure(error(.cancelled, "nobody awaits the answer any more", call)))
             }
+        case .released(let lease):
+            if let loss = pool.release(lease, unwatching: true, &scope) { noteLoss(loss) }
+        case .helloChanged(let hello): pool.setHello(hello, &scope)
         case .connected(let connection):
             pool.connected(connection, &scope)
         case .received(let connection, let bytes): receive(connection, bytes)
@@ -126,7 +140,8 @@ struct Switchboard: Sendable {
         }
         ring()
         for loss in pool.settle(&scope) { noteLoss(loss) }
-        sendWaiting()
+        for lane in [Lane.main, .reads, .mixed] { sendWaiting(in: lane) }
+        sendLeased()
         tidy()
         if isClosed, calls.isEmpty { stop() }
     }
@@ -145,16 +160,23 @@ struct Switchboard: Sendable {
         calls[id] = Call(command: command, startedNs: startedNs, deadlineNs: deadlineNs)
         budget.earn()
         alarms.set(id, atNs: deadlineNs)
-        queue.append(id)
+        pool.open(pool.lane(of: command), scope)
+        wait(id)
     }
 
     private mutating func answer(_ id: CallID, _ result: Result<RESP.Reply, ClientError>) {
         guard let call = calls.removeValue(forKey: id) else { return }
+        if let lease = call.command.lease, lease.role == .only { abandon(lease) }
         // That the last attempt has done nothing says nothing of those before.
         let result = result.mapError {
             call.isInDoubt ? ClientError($0.code, $0.message, .unknown) : $0
         }
         scope.effects.append(.answer(id, result))
+    }
+
+    /// Ends a lease on which only the call at hand was sent.
+    private mutating func abandon(_ lease: Lease) {
+        _ = pool.release(lease.id, unwatching: lease.role != .only, &scope)
     }
 
     private mutating func refuse(_ id: CallID) {
@@ -186,16 +208,41 @@ struct Switchboard: Sendable {
     // MARK: Sending
 
     /// Sends what waits, in its order, for as long as some connection has room.
-    private mutating func sendWaiting() {
-        while let id = queue.first {
-            guard let call = calls[id], call.state == .waiting else {
-                _ = queue.popFirst()
-                continue
-            }
+    private mutating func sendWaiting(in lane: Lane) {
+        while let (id, call) = nextWaiting(in: lane) {
             let place = pool.choose(for: call.command, avoiding: call.last, nowNs: scope.nowNs)
             guard let place else { return }
-            _ = queue.popFirst()
+            _ = queues[lane.rawValue].popFirst()
             send(id, call, over: place)
+        }
+    }
+
+    private mutating func nextWaiting(in lane: Lane) -> (CallID, Call)? {
+        while let id = queues[lane.rawValue].first {
+            if let call = calls[id], call.state == .waiting { return (id, call) }
+            _ = queues[lane.rawValue].popFirst()
+        }
+        return nil
+    }
+
+    /// Gives connections to waiting leases, in their order, and sends on those that are ready.
+    private mutating func sendLeased() {
+        while let (id, call) = nextWaiting(in: .exclusive), let lease = call.command.lease,
+            pool.acquire(lease, for: call.command, avoiding: call.avoided, &scope)
+        {
+            _ = queues[Lane.exclusive.rawValue].popFirst()
+            calls[id]?.state = .leasing
+            leasing.append(id)
+        }
+        for id in exchange(&leasing, with: []) {
+            guard let call = calls[id], call.state == .leasing, let lease = call.command.lease
+            else { continue }
+            guard let place = pool.place(of: lease.id) else {
+                let message = "the connection of the watch was lost, or the watch has ended"
+                answer(id, .failure(error(.disconnected, message, call)))
+                continue
+            }
+            if pool.links[place].isReady { send(id, call, over: place) } else { leasing.append(id) }
         }
     }
 
@@ -208,14 +255,20 @@ struct Switchboard: Sendable {
         call.last = connection
         call.attempts += 1
         calls[id] = call
-        let patienceNs = scope.nowNs + settings.readPatienceNs
+        let patienceNs = scope.nowNs + patienceNs(of: call)
         if call.isRepeatable, patienceNs < call.deadlineNs { alarms.set(id, atNs: patienceNs) }
         // Not of many keys that one node was chosen for: another would have to hand them on.
         let isOfOneKey = call.command.slot != nil && call.command.node == nil
+        guard call.command.lease == nil else { return }
         guard settings.hedgesReads, call.command.isRead, isOfOneKey else { return }
         let usualNs = pool.links[place].load(nowNs: scope.nowNs).latencyNs
         let hedgeNs = scope.nowNs + max(Self.hedgeFactor * usualNs, Self.hedgeNsMin)
         if hedgeNs < min(patienceNs, call.deadlineNs) { alarms.set(id, atNs: hedgeNs) }
+    }
+
+    /// How long a call waits for one node before it tries another.
+    private func patienceNs(of call: Call) -> UInt64 {
+        max(settings.readPatienceNs, call.command.lease == nil ? 0 : Pool.stallNs)
     }
 
     // MARK: Replies and losses
@@ -236,16 +289,27 @@ struct Switchboard: Sendable {
     }
 
     private mutating func noteLoss(_ loss: Pool.Loss) {
+        let unsent = ClientError(loss.error.code, loss.error.message, .notDone, isRetryable: true)
         for id in loss.calls {
             guard let call = calls[id] else { continue }
-            fail(id, on: loss.connection, error(loss.error.code, loss.error.message, call))
+            let error = loss.wereUnread ? unsent : error(loss.error.code, loss.error.message, call)
+            fail(id, on: loss.link.connection, error)
         }
-        guard !pool.hasReady else { return }
+        if let lease = loss.link.lease, !loss.link.isReady {
+            for id in leasing where calls[id]?.command.lease?.id == lease {
+                leasing.removeAll { $0 == id }
+                calls[id]?.attempts += 1
+                calls[id]?.avoided = loss.link.endpoint
+                retry(id, after: loss.isRefusal ? loss.error : unsent, isFailover: true)
+            }
+        }
+        let lane = loss.link.lane
+        guard lane != .exclusive, !pool.hasReady(in: lane) else { return }
         trouble = loss.error
         // Every node would say the same of a wrong password: nobody has to wait for that.
-        guard loss.isRefusal, !pool.isOpening else { return }
-        while let id = queue.popFirst() {
-            if calls[id]?.state == .waiting { answer(id, .failure(loss.error)) }
+        guard loss.isRefusal, !pool.isOpening(in: lane) else { return }
+        for lane in lane == .main ? [lane, .exclusive] : [lane] {
+            while let (id, _) = nextWaiting(in: lane) { answer(id, .failure(loss.error)) }
         }
     }
 
@@ -253,16 +317,34 @@ struct Switchboard: Sendable {
     private mutating func fail(_ id: CallID, on connection: ConnectionID, _ error: ClientError) {
         // Of an older attempt, whose successor is on its way.
         guard let call = calls[id], case .sent(connection, _) = call.state else { return }
+        let isFailover =
+            error.code == .disconnected
+            || call.attempts == 1 && !error.asksForPause
+                && pool.canFailOver(from: connection, nowNs: scope.nowNs)
+        retry(id, after: error, isFailover: isFailover)
+    }
+
+    /// Schedules the next attempt, or answers with `error`.
+    ///
+    /// - Parameter isFailover: the call moves away from one failed node or connection. That adds no
+    ///   load to the cluster, and hits all calls of the connection at once, so the retry budget
+    ///   does not apply.
+    private mutating func retry(_ id: CallID, after error: ClientError, isFailover: Bool) {
+        guard let call = calls[id] else { return }
         // Once, another node may do at once what this one does not.
         let isFree = call.attempts == 1 && !error.asksForPause
         let pauseNs = isFree ? 0 : Self.repeating.pauseNs(after: call.attempts, using: &random)
-        let isLost = call.command.hasToken && [.disconnected, .underWay].contains(error.code)
+        let isLost =
+            call.command.hasToken && error.outcome == .unknown
+            && [.disconnected, .underWay].contains(error.code)
         if isLost { calls[id]?.isInDoubt = true }
-        guard error.isRetryable || isLost, call.attempts < Self.attemptsMax,
-            scope.nowNs + pauseNs < call.deadlineNs, budget.spend()
+        guard error.isRetryable || isLost, error.code != call.command.finalCode,
+            call.attempts < Self.attemptsMax, scope.nowNs + pauseNs < call.deadlineNs,
+            isFailover || budget.spend()
         else { return answer(id, .failure(error)) }
         calls[id]?.trouble = error
         scope.effects.append(.tell(.repeated(after: error)))
+        if let lease = call.command.lease, lease.role != .later { abandon(lease) }
         if pauseNs == 0 {
             wait(id)
         } else {
@@ -272,8 +354,14 @@ struct Switchboard: Sendable {
     }
 
     private mutating func wait(_ id: CallID) {
-        calls[id]?.state = .waiting
-        queue.append(id)
+        guard let command = calls[id]?.command else { return }
+        if command.lease?.role == .later {
+            calls[id]?.state = .leasing
+            leasing.append(id)
+        } else {
+            calls[id]?.state = .waiting
+            queues[pool.lane(of: command).rawValue].append(id)
+        }
     }
 
     // MARK: Time
@@ -287,24 +375,50 @@ struct Switchboard: Sendable {
                 continue
             }
             switch call.state {
-            case .waiting: break
+            case .waiting, .leasing: break
             case .resting(let untilNs): if untilNs <= scope.nowNs { wait(id) }
             case .sent(let connection, let sentNs):
-                // Only once: the command itself may take that long, wherever it is carried out.
-                let isOverdue = scope.nowNs >= sentNs + settings.readPatienceNs
-                guard call.isRepeatable, call.attempts == 1, isOverdue || budget.isAmple,
-                    pool.hasReady(besides: connection), budget.spend()
-                else { continue }
-                scope.effects.append(.tell(.hedged))
-                calls[id]?.isInDoubt = call.command.hasToken
-                wait(id)
+                hedge(id, call, on: connection, sentNs: sentNs)
             }
         }
     }
 
+    /// Sends a late call to another node, too. Only once: the command itself may take that long,
+    /// wherever it is executed.
+    private mutating func hedge(
+        _ id: CallID, _ call: Call, on connection: ConnectionID, sentNs: UInt64
+    ) {
+        let lease = call.command.lease
+        guard call.isRepeatable, !call.isHedged, lease?.role != .later,
+            let link = pool.link(connection)
+        else { return }
+        let isOverdue = scope.nowNs >= sentNs + patienceNs(of: call)
+        let isFailover =
+            isOverdue && link.isSilent(nowNs: scope.nowNs)
+            && pool.canFailOver(from: connection, nowNs: scope.nowNs)
+        guard
+            isFailover
+                || lease == nil && (isOverdue || budget.isAmple)
+                    && pool.hasReady(in: link.lane, besides: connection) && budget.spend()
+        else {
+            // The node may turn out to be silent, or another one may come back.
+            if isOverdue { alarms.set(id, atNs: scope.nowNs + Link.silenceNs) }
+            return
+        }
+        scope.effects.append(.tell(.hedged))
+        calls[id]?.isHedged = true
+        calls[id]?.isInDoubt = call.command.hasToken
+        if let lease {
+            calls[id]?.avoided = link.endpoint
+            abandon(lease)
+        }
+        wait(id)
+    }
+
     private func late(_ call: Call) -> ClientError {
         let ms = (call.deadlineNs - call.startedNs) / 1_000_000
-        let reason = call.trouble ?? (pool.hasReady ? nil : trouble)
+        let lane = call.command.lease == nil ? pool.lane(of: call.command) : .main
+        let reason = call.trouble ?? (pool.hasReady(in: lane) ? nil : trouble)
         let suffix = reason.map { "; the last trouble was: \($0)" } ?? ""
         return error(.timedOut, "no answer within \(ms) ms\(suffix)", call)
     }
@@ -316,12 +430,12 @@ struct Switchboard: Sendable {
             let calls = calls
             alarms.removeAll { calls[$0] == nil }
         }
-        if queue.count > most {
+        for lane in queues.indices where queues[lane].count > most {
             var rest = FIFO<CallID>()
-            while let id = queue.popFirst() {
+            while let id = queues[lane].popFirst() {
                 if calls[id]?.state == .waiting { rest.append(id) }
             }
-            queue = rest
+            queues[lane] = rest
         }
     }
 }

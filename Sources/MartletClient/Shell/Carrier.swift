@@ -9,6 +9,12 @@ protocol Carrier: Sendable {
     /// without telling what became of it.
     func carry(_ command: Command, within timeout: Duration) async throws(ClientError) -> RESP.Reply
 
+    /// Ends a lease that was begun with `Lease.Role.first`.
+    func release(_ lease: Lease.ID)
+
+    /// Makes new connections begin with this `HELLO`.
+    func setHello(_ hello: [UInt8])
+
     /// Returns when all calls under way are answered and nothing is open any more.
     func close() async
 }

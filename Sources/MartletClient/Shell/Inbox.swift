@@ -9,6 +9,8 @@ final class Inbox: Sendable {
     enum Message: Sendable {
         case call(CallID, Command, deadlineNs: UInt64, Answer)
         case cancel(CallID)
+        case release(Lease.ID)
+        case hello([UInt8])
         case resolved(ConnectionID, Result<[Address], Problem>)
         case lost(ConnectionID, String)
         case close(CheckedContinuation<Void, Never>?)
@@ -94,7 +96,7 @@ final class Inbox: Sendable {
             answer.resume(
                 returning: .failure(ClientError(.closed, "the client is closed", .notDone)))
         case .close(let waiter): waiter?.resume()
-        case .cancel, .resolved, .lost: break
+        case .cancel, .release, .hello, .resolved, .lost: break
         }
     }
 }

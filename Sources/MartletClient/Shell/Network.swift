@@ -31,6 +31,9 @@ final class Network: Carrier {
     func carry(
         _ command: Command, within timeout: Duration
     ) async throws(ClientError) -> RESP.Reply {
+        guard !Task.isCancelled else {
+            throw ClientError(.cancelled, "the task was cancelled before the call", .notDone)
+        }
         let id = inbox.newCall()
         let deadlineNs = monotonicNs() + timeout.clampedNs
         let result = await withTaskCancellationHandler {
@@ -45,8 +48,22 @@ final class Network: Carrier {
         return try result.get()
     }
 
+    func release(_ lease: Lease.ID) { inbox.post(.release(lease)) }
+
+    func setHello(_ hello: [UInt8]) { inbox.post(.hello(hello)) }
+
     func close() async {
         await withCheckedContinuation { inbox.post(.close($0)) }
+    }
+}
+
+extension Lease {
+    private static let count = Atomic<UInt64>(0)
+
+    /// A new lease.
+    init(_ role: Role, consistency: [[UInt8]] = []) {
+        let id = ID(rawValue: Self.count.add(1, ordering: .relaxed).newValue)
+        self.init(id: id, role: role, consistency: consistency)
     }
 }
 

@@ -44,6 +44,8 @@ final class NetworkLoop {
             answers[id] = answer
             apply(.called(id, command, deadlineNs: deadlineNs))
         case .cancel(let id): apply(.cancelled(id))
+        case .release(let lease): apply(.released(lease))
+        case .hello(let hello): apply(.helloChanged(hello))
         case .resolved(let connection, let addresses):
             guard let socket = sockets.first(where: { $0.connection == connection }) else { return }
             connect(socket, to: addresses)

@@ -22,6 +22,8 @@ private struct ObservedCarrier<Observer: ClientObserver>: Carrier {
         }
     }
 
+    func release(_ lease: Lease.ID) { carrier.release(lease) }
+    func setHello(_ hello: [UInt8]) { carrier.setHello(hello) }
     func close() async { await carrier.close() }
 }
 

@@ -43,6 +43,13 @@ public struct Consistency: Sendable, Hashable {
         self.timeout = timeout
     }
 
+    /// These numbers, and those of `other` where these are nil.
+    func filled(from other: Consistency) -> Consistency {
+        Consistency(
+            r: r ?? other.r, pr: pr ?? other.pr, w: w ?? other.w, pw: pw ?? other.pw,
+            dw: dw ?? other.dw, timeout: timeout ?? other.timeout)
+    }
+
     /// What reads take, as nodes are told.
     var readWords: [any StoredValue] { Self.words([("R", r), ("PR", pr)]) + timeoutWords }
     /// What writes take.

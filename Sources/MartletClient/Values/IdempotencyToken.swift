@@ -1,7 +1,7 @@
 /// Names one write, so that it takes effect at most once however often it is sent: see
 /// ``Martlet/once(_:)``. It may be kept as text, and given to another process.
 public struct IdempotencyToken: Sendable, Hashable, LosslessStringConvertible {
-    private let name: String
+    private var name: String
     /// After that time nodes refuse it, and soon forget it; in milliseconds since 1970.
     public let untilUnixMs: UInt64
 
@@ -21,6 +21,13 @@ public struct IdempotencyToken: Sendable, Hashable, LosslessStringConvertible {
     }
 
     public var description: String { "\(untilUnixMs):\(name)" }
+
+    /// The token for a second command of the same call.
+    func derived(_ suffix: String) -> IdempotencyToken {
+        var token = self
+        token.name += "/" + suffix
+        return token
+    }
 
     var words: [[UInt8]] { ["ONCE", name, "UNTIL", "\(untilUnixMs)"].map(\.storedBytes) }
 }

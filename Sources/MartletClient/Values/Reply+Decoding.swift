@@ -52,8 +52,12 @@ extension RESP.Reply {
         return items
     }
 
+    func unexpected(_ found: String) -> ClientError { .unexpected(found) }
+}
+
+extension ClientError {
     /// - Parameter found: what came instead, never the value itself: errors end up in logs.
-    func unexpected(_ found: String) -> ClientError {
+    static func unexpected(_ found: String) -> ClientError {
         ClientError(.unexpectedReply, "the node has answered with \(found)", .done)
     }
 }

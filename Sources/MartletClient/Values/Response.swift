@@ -29,6 +29,15 @@ public enum Response: Sendable, Hashable {
         }
     }
 
+    /// The reply to one command of several, whose error is not thrown.
+    init(_ reply: RESP.Reply, isRead: Bool) {
+        guard case .error(let text) = reply else {
+            self.init(reply)
+            return
+        }
+        self = .error(ClientError(node: text, isRead: isRead))
+    }
+
     /// The text of `bytes`; nil for all else.
     public var text: String? {
         if case .bytes(let bytes) = self { String(decoding: bytes, as: UTF8.self) } else { nil }

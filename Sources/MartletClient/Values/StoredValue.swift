@@ -47,3 +47,14 @@ extension UInt: StoredValue {}
 extension UInt32: StoredValue {}
 extension UInt64: StoredValue {}
 extension Double: StoredValue {}
+
+/// Stored as `true` or `false`. `1` and `0`, which other clients write, are read too.
+extension Bool: StoredValue {
+    public init?(storedBytes: [UInt8]) {
+        switch String(storedBytes: storedBytes) {
+        case "true", "1": self = true
+        case "false", "0": self = false
+        default: return nil
+        }
+    }
+}

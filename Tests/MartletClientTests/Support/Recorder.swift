@@ -8,6 +8,8 @@ final class Recorder: Carrier {
     private struct State {
         var replies: [RESP.Reply]
         var commands: [Command] = []
+        var timeouts: [Duration] = []
+        var released: [Lease.ID] = []
     }
 
     private let state: Mutex<State>
@@ -20,6 +22,14 @@ final class Recorder: Carrier {
 
     var commands: [Command] { state.withLock { $0.commands } }
 
+    var timeouts: [Duration] { state.withLock { $0.timeouts } }
+    var released: [Lease.ID] { state.withLock { $0.released } }
+
+    /// The same as `texts`, with every command of a pipeline.
+    var allTexts: [String] {
+        commands.flatMap { Command.read($0.bytes) }.map { $0.joined(separator: " ") }
+    }
+
     /// The words of all commands, with spaces between them.
     var texts: [String] {
         commands.map { $0.words.joined(separator: " ") }
@@ -30,12 +40,15 @@ final class Recorder: Carrier {
     ) async throws(ClientError) -> RESP.Reply {
         let reply = state.withLock { state in
             state.commands.append(command)
+            state.timeouts.append(timeout)
             return state.replies.isEmpty ? .null : state.replies.removeFirst()
         }
         if case .error(let text) = reply { throw ClientError(node: text, isRead: command.isRead) }
         return reply
     }
 
+    func release(_ lease: Lease.ID) { state.withLock { $0.released.append(lease) } }
+    func setHello(_ hello: [UInt8]) {}
     func close() async {}
 }
 

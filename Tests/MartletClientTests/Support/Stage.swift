@@ -9,6 +9,7 @@ struct Stage {
     private(set) var switchboard: Switchboard
     private(set) var nowNs: UInt64 = 1_000_000_000
     private var calls: UInt64 = 0
+    private var greeted: Set<ConnectionID> = []
 
     /// Connections by where they lead, the newest last.
     private(set) var dialled: [(connection: ConnectionID, endpoint: Endpoint)] = []
@@ -143,7 +144,34 @@ struct Stage {
         if let connection = connection(to: node) { greet(connection) }
     }
 
+    /// Accepts all connections that are not accepted yet.
+    mutating func greetAll() {
+        for (connection, _) in dialled where !greeted.contains(connection) { greet(connection) }
+    }
+
+    /// The connection that has the oldest unanswered command of this name.
+    func connection(of name: String) -> ConnectionID? {
+        sent.first { $0.words[0] == name }?.connection
+    }
+
+    /// For each unanswered command of this name, its node.
+    func nodes(of name: String) -> [Endpoint] {
+        sent.filter { $0.words[0] == name }.compactMap { command in
+            dialled.first { $0.connection == command.connection }?.endpoint
+        }
+    }
+
+    /// Answers the oldest command of this name, and refuses those before it on its connection.
+    mutating func answer(_ name: String, _ reply: RESP.Reply) {
+        guard let connection = connection(of: name) else { return }
+        while let next = sent.first(where: { $0.connection == connection }), next.words[0] != name {
+            answer(connection, .error("ERR not now"))
+        }
+        answer(connection, reply)
+    }
+
     mutating func greet(_ connection: ConnectionID) {
+        greeted.insert(connection)
         apply(.connected(connection))
         answer(connection, .map([.bulk("proto"), .integer(3)]))
     }

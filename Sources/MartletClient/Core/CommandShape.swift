@@ -1,0 +1,38 @@
+internal import RESP
+
+/// What the client has to know about a command that it is given as words.
+enum CommandShape {
+    /// Commands without keys, or whose keys `DCALL` does not take. All others, also unknown ones,
+    /// are assumed to have a key: a wrong guess is then an error, not a silently weaker quorum.
+    private static let keyless: Set<Keyword> = [
+        "acl", "auth", "client", "cluster", "command", "config", "consistency", "dbsize", "dcall",
+        "dglobal", "discard", "echo", "exec", "flushall", "flushdb", "function", "hello", "info",
+        "keys", "lastsave", "latency", "module", "multi", "ping", "pubsub", "quit", "randomkey",
+        "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
+        "slowlog", "time", "unwatch", "wait",
+    ]
+
+    /// The first key of the command; nil if it has none.
+    static func key(in words: [[UInt8]]) -> [UInt8]? {
+        guard words.count > 1 else { return nil }
+        let keyword = Keyword(words[0])
+        switch keyword {
+        case "bitop", "object": return words.count > 2 ? words[2] : nil
+        case "memory": return words.count > 2 && Keyword(words[1]) == "usage" ? words[2] : nil
+        default: return keyless.contains(keyword) ? nil : words[1]
+        }
+    }
+
+    /// How many stored values the reply can hold.
+    static func valueCount(of words: [[UInt8]]) -> Int {
+        guard let name = words.first else { return 0 }
+        switch Keyword(name) {
+        case "mget": return words.count - 1
+        case "get", "getdel", "getex", "getset", "getrange", "substr", "dump", "lcs", "dget",
+            "dexport", "dcall", "dglobal", "keys", "scan":
+            return 1
+        case "set": return words.dropFirst(3).contains { Keyword($0) == "get" } ? 1 : 0
+        default: return 0
+        }
+    }
+}
