@@ -65,6 +65,7 @@ let package = Package(
     name: "martlet",
     products: [
         .library(name: "MartletClient", targets: ["MartletClient"]),
+        .library(name: "MartletClientFoundation", targets: ["MartletClientFoundation"]),
         .executable(name: "martlet", targets: ["martlet"]),
         .executable(name: "martletctl", targets: ["martletctl"]),
         .executable(name: "martlet-bench", targets: ["martlet-bench"]),
@@ -146,6 +147,7 @@ let package = Package(
                 "Records",
             ]),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP"]),
+        shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
         program("martlet", ["Platform", "Server"]),
         program("martletctl", ["Backups", "Essentials", "Placement", "Platform"]),
@@ -212,7 +214,10 @@ let package = Package(
             ]),
         tests(
             "MartletClientTests",
-            ["Commands", "Essentials", "HashSlots", "MartletClient", "RESP"]),
+            [
+                "Commands", "Essentials", "HashSlots", "MartletClient", "MartletClientFoundation",
+                "RESP",
+            ]),
         tests("martlet-benchTests", ["RESP", "Essentials", "Platform", "martlet-bench"]),
         tests("martletctlTests", ["Backups", "Essentials", "Platform", "martletctl"]),
         tests(

@@ -57,8 +57,10 @@ import Testing
         }
     }
 
-    @Test func `nothing but tests imports Foundation`() {
-        for file in Repository.sources {
+    @Test func `only tests and MartletClientFoundation import Foundation`() {
+        let exempt = "MartletClientFoundation"
+        #expect(manifest.dependencies.filter { $0.on.contains(exempt) }.map(\.target) == [])
+        for file in Repository.sources where file.target != exempt {
             for (module, line) in file.imports where module.hasPrefix("Foundation") {
                 Issue.record("\(file.path):\(line) imports \(module)")
             }
