@@ -72,7 +72,12 @@ public struct ReplyParser: Sendable {
         }
     }
 
-    public mutating func append(_ chunk: [UInt8]) { append(chunk.span) }
+    public mutating func append(_ chunk: [UInt8]) {
+        // The empty span only discards what was parsed. The bytes are copied as one block: the loop
+        // above would limit a debug build of the client to a few megabytes a second.
+        append(Span())
+        if failure == nil { buffer.append(contentsOf: chunk) }
+    }
 
     public mutating func next() -> Event {
         if let failure { return .failed(failure) }
