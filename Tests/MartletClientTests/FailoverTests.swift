@@ -28,6 +28,17 @@ import Testing
         #expect(calls.count { stage.answers[$0] == .success(.null) } == 900)
     }
 
+    @Test func `a read that was hedged to a paused node moves on`() {
+        var stage = Stage.ready([1, 2]) { $0.hedgesReads = true }
+        let call = stage.call("GET", "a", isRead: true)
+        let healthy = stage.busy([1, 2])[0]
+        stage.pass(ms: 20)
+        stage.refuse(from: healthy, "NOQUORUM 1 of 2 replicas answered in 10 ms")
+        stage.pass(ms: 1000)
+        stage.reply(from: healthy, .null)
+        #expect(stage.answers[call] == .success(.null))
+    }
+
     @Test func `when all nodes refuse, the retry budget still bounds the attempts`() {
         var stage = Stage.ready([1, 2])
         for _ in 0..<600 {

@@ -9,14 +9,14 @@ import Testing
 
     @Test func `keys are divided among the first of their replicas`() {
         // The slots of "a", "b", "c" and "d" are 15495, 3300, 7365 and 11298.
-        let parts = Martlet.divide(["a", "b", "c", "b", "d"], by: slots)
+        let parts = MultiGet.divide(["a", "b", "c", "b", "d"], by: slots)
         #expect(
             parts == [
-                Martlet.Part(node: Cluster.node(2), places: [0, 2, 4]),
-                Martlet.Part(node: Cluster.node(1), places: [1, 3]),
+                Part(node: Cluster.node(2), places: [0, 2, 4]),
+                Part(node: Cluster.node(1), places: [1, 3]),
             ])
-        #expect(Martlet.divide(["a", "b"], by: nil).map(\.places) == [[0, 1]])
-        #expect(Martlet.divide([], by: slots) == [])
+        #expect(MultiGet.divide(["a", "b"], by: nil).map(\.places) == [[0, 1]])
+        #expect(MultiGet.divide([], by: slots) == [])
     }
 
     @Test func `values come back in the order of their keys`() async throws {

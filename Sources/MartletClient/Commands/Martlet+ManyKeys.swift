@@ -10,7 +10,22 @@ extension Martlet {
     public func mget<Value: StoredValue>(
         _ keys: [Key], as type: Value.Type = String.self
     ) async throws -> [Value?] {
-        let parts = Self.divide(keys, by: carrier.slots)
+        try await MultiGet(client: self).values(of: keys, as: type)
+    }
+}
+
+/// Some of the keys or commands of a call, and the node that is asked for them.
+struct Part: Equatable {
+    let node: Endpoint?
+    var places: [Int]
+}
+
+/// An `mget`, divided among nodes.
+struct MultiGet {
+    let client: Martlet
+
+    func values<Value: StoredValue>(of keys: [Key], as type: Value.Type) async throws -> [Value?] {
+        let parts = Self.divide(keys, by: client.carrier.slots)
         let answers = await withTaskGroup(
             of: Result<(places: [Int], values: [Value?]), ClientError>.self
         ) { group in
@@ -32,12 +47,6 @@ extension Martlet {
         return values
     }
 
-    /// Some of the keys, and who is asked for them.
-    struct Part: Equatable {
-        let node: Endpoint?
-        var places: [Int]
-    }
-
     /// Each key goes to the first of its replicas.
     static func divide(_ keys: [Key], by slots: SlotTable?) -> [Part] {
         var parts: [Part] = []
@@ -57,10 +66,10 @@ extension Martlet {
     private func get<Value: StoredValue>(
         _ part: Part, of keys: [Key], as type: Value.Type
     ) async -> Result<(places: [Int], values: [Value?]), ClientError> {
-        let (replies, failure) = await BatchedRead(client: self, count: part.places.count).run {
+        let (replies, failure) = await BatchedRead(client: client, count: part.places.count).run {
             let wanted = part.places[$0].map { keys[$0].bytes }
             return Command(
-                [Array("MGET".utf8)] + wanted, options: options, key: wanted.first,
+                [Array("MGET".utf8)] + wanted, options: client.options, key: wanted.first,
                 node: part.node, isRead: true)
         }
         if let failure { return .failure(failure) }

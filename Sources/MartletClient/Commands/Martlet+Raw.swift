@@ -23,32 +23,12 @@ extension Martlet {
         words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
     ) async throws -> Response {
         let words = words.map(\.storedBytes)
-        try Self.checkShareable(words)
+        try CommandShape.checkShareable(words)
         if Self.commandsOnAllKeys.contains(Keyword(words[0])) {
             return Response(try await readAllKeys(words))
         }
         let key = key ?? CommandShape.key(in: words).map { Key($0) }
         let reply = try await isRead ? read(words, on: key) : write(words, on: key)
         return Response(reply)
-    }
-
-    /// Commands after which others would be answered differently, or not at all.
-    private static let unshareable: Set<Keyword> = [
-        "auth", "consistency", "discard", "exec", "hello", "monitor", "multi", "psubscribe",
-        "punsubscribe", "quit", "readonly", "readwrite", "reset", "select", "ssubscribe",
-        "subscribe", "sunsubscribe", "unsubscribe", "unwatch", "watch",
-    ]
-
-    static func checkShareable(_ words: [[UInt8]]) throws(ClientError) {
-        guard let name = words.first, !name.isEmpty else {
-            throw ClientError(.misuse, "there is no command", .notDone)
-        }
-        let isReplyMode =
-            Keyword(name) == "client" && words.count > 1 && Keyword(words[1]) == "reply"
-        guard !isReplyMode, !unshareable.contains(Keyword(name)) else {
-            let shown = String(decoding: name, as: UTF8.self)
-            throw ClientError(
-                .misuse, "\(shown) would change a connection that others use, too", .notDone)
-        }
     }
 }

@@ -162,7 +162,7 @@ extension Pipeline.Operation where Value == Response {
         _ words: any StoredValue..., on key: Key? = nil, isRead: Bool = false
     ) throws -> Self {
         let operation = Self(words, on: key, isRead: isRead) { $0 }
-        try Martlet.checkShareable(operation.words)
+        try CommandShape.checkShareable(operation.words)
         return operation
     }
 }

@@ -64,7 +64,7 @@ public struct Pipeline: Sendable {
         words: [any StoredValue], on key: Key? = nil, isRead: Bool = false
     ) throws {
         let words = words.map(\.storedBytes)
-        try Martlet.checkShareable(words)
+        try CommandShape.checkShareable(words)
         append(words, on: key, isRead: isRead)
     }
 
@@ -104,7 +104,7 @@ public struct Pipeline: Sendable {
 
     /// A command goes with the first part whose node holds its key: so parts are few, and all
     /// commands on one key are in one of them.
-    func divide(by slots: SlotTable) -> [Martlet.Part] {
+    func divide(by slots: SlotTable) -> [Part] {
         var parts: [(node: Int?, places: [Int])] = []
         for (place, step) in steps.enumerated() {
             let replicas = step.slot.map(slots.replicas) ?? []
@@ -115,12 +115,12 @@ public struct Pipeline: Sendable {
                 parts.append((replicas.first, [place]))
             }
         }
-        return parts.map { Martlet.Part(node: $0.node.map { slots.nodes[$0] }, places: $0.places) }
+        return parts.map { Part(node: $0.node.map { slots.nodes[$0] }, places: $0.places) }
     }
 
     /// - Parameter part: nil for all of it.
     /// - Parameter options: of a `DCALL` around each command on a key.
-    func encode(_ part: Martlet.Part?, options: [[UInt8]]) -> Command {
+    func encode(_ part: Part?, options: [[UInt8]]) -> Command {
         guard part != nil || !options.isEmpty else {
             var command = Command(pipeline: bytes, count: count, node: nil, isRead: isRead)
             command.valueCount = steps.reduce(0) { $0 + $1.valueCount }
@@ -168,7 +168,7 @@ public struct Pipeline: Sendable {
 
     /// Sends the commands of `part`, or all. Only reads are split into batches: a later batch may
     /// go to another node, where it could overtake a write.
-    fileprivate func send(_ part: Martlet.Part?, by client: Martlet) async -> [Response] {
+    fileprivate func send(_ part: Part?, by client: Martlet) async -> [Response] {
         let total = part?.places.count ?? count
         var replies: [RESP.Reply] = []
         var failure: ClientError?
@@ -180,7 +180,7 @@ public struct Pipeline: Sendable {
                 guard batch.count < total else { return encode(part, options: client.options) }
                 let places = batch.map { part?.places[$0] ?? $0 }
                 return encode(
-                    Martlet.Part(node: part?.node, places: places), options: client.options)
+                    Part(node: part?.node, places: places), options: client.options)
             }
         } else {
             do throws(ClientError) {

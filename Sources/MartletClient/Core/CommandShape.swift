@@ -35,4 +35,24 @@ enum CommandShape {
         default: return 0
         }
     }
+
+    /// Commands after which others would be answered differently, or not at all.
+    private static let unshareable: Set<Keyword> = [
+        "auth", "consistency", "discard", "exec", "hello", "monitor", "multi", "psubscribe",
+        "punsubscribe", "quit", "readonly", "readwrite", "reset", "select", "ssubscribe",
+        "subscribe", "sunsubscribe", "unsubscribe", "unwatch", "watch",
+    ]
+
+    static func checkShareable(_ words: [[UInt8]]) throws(ClientError) {
+        guard let name = words.first, !name.isEmpty else {
+            throw ClientError(.misuse, "there is no command", .notDone)
+        }
+        let isReplyMode =
+            Keyword(name) == "client" && words.count > 1 && Keyword(words[1]) == "reply"
+        guard !isReplyMode, !unshareable.contains(Keyword(name)) else {
+            let shown = String(decoding: name, as: UTF8.self)
+            throw ClientError(
+                .misuse, "\(shown) would change a connection that others use, too", .notDone)
+        }
+    }
 }

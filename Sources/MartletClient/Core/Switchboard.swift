@@ -65,7 +65,8 @@ struct Switchboard: Sendable {
         let deadlineNs: UInt64
         var state = State.waiting
         var attempts = 0
-        var isHedged = false
+        /// Whether it was sent to another node because its patience had run out.
+        var wasOverdue = false
         var last: ConnectionID?
         /// A node that has not served its lease.
         var avoided: Endpoint?
@@ -383,13 +384,13 @@ struct Switchboard: Sendable {
         }
     }
 
-    /// Sends a late call to another node, too. Only once: the command itself may take that long,
-    /// wherever it is executed.
+    /// Sends a late call to another node, too. Once early and once when it is overdue, but no more:
+    /// the command itself may take that long, wherever it is executed.
     private mutating func hedge(
         _ id: CallID, _ call: Call, on connection: ConnectionID, sentNs: UInt64
     ) {
         let lease = call.command.lease
-        guard call.isRepeatable, !call.isHedged, lease?.role != .later,
+        guard call.isRepeatable, !call.wasOverdue, lease?.role != .later,
             let link = pool.link(connection)
         else { return }
         let isOverdue = scope.nowNs >= sentNs + patienceNs(of: call)
@@ -398,7 +399,7 @@ struct Switchboard: Sendable {
             && pool.canFailOver(from: connection, nowNs: scope.nowNs)
         guard
             isFailover
-                || lease == nil && (isOverdue || budget.isAmple)
+                || lease == nil && (isOverdue || call.attempts == 1 && budget.isAmple)
                     && pool.hasReady(in: link.lane, besides: connection) && budget.spend()
         else {
             // The node may turn out to be silent, or another one may come back.
@@ -406,7 +407,7 @@ struct Switchboard: Sendable {
             return
         }
         scope.effects.append(.tell(.hedged))
-        calls[id]?.isHedged = true
+        calls[id]?.wasOverdue = isOverdue
         calls[id]?.isInDoubt = call.command.hasToken
         if let lease {
             calls[id]?.avoided = link.endpoint
