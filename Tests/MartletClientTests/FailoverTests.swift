@@ -39,6 +39,13 @@ import Testing
         #expect(stage.answers[call] == .success(.null))
     }
 
+    @Test func `a read leaves a second paused node, too`() {
+        var stage = Stage.ready([1, 2, 3])
+        _ = stage.call("GET", "a", isRead: true)
+        stage.pass(ms: 2001)
+        #expect(stage.busy([1, 2, 3]) == [1, 2, 3])
+    }
+
     @Test func `when all nodes refuse, the retry budget still bounds the attempts`() {
         var stage = Stage.ready([1, 2])
         for _ in 0..<600 {

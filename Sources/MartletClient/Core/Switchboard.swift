@@ -384,13 +384,16 @@ struct Switchboard: Sendable {
         }
     }
 
-    /// Sends a late call to another node, too. Once early and once when it is overdue, but no more:
-    /// the command itself may take that long, wherever it is executed.
+    /// Sends a late call to another node, too. Once early and once when it is overdue: the command
+    /// itself may take that long, wherever it is executed. A command on one key does not, so that
+    /// also leaves further silent nodes.
     private mutating func hedge(
         _ id: CallID, _ call: Call, on connection: ConnectionID, sentNs: UInt64
     ) {
         let lease = call.command.lease
-        guard call.isRepeatable, !call.wasOverdue, lease?.role != .later,
+        let isQuick = call.command.slot != nil && call.command.valueCount <= 1
+        let mayMove = !call.wasOverdue || isQuick && call.attempts < Self.attemptsMax
+        guard call.isRepeatable, mayMove, lease?.role != .later,
             let link = pool.link(connection)
         else { return }
         let isOverdue = scope.nowNs >= sentNs + patienceNs(of: call)
@@ -399,7 +402,8 @@ struct Switchboard: Sendable {
             && pool.canFailOver(from: connection, nowNs: scope.nowNs)
         guard
             isFailover
-                || lease == nil && (isOverdue || call.attempts == 1 && budget.isAmple)
+                || lease == nil && !call.wasOverdue
+                    && (isOverdue || call.attempts == 1 && budget.isAmple)
                     && pool.hasReady(in: link.lane, besides: connection) && budget.spend()
         else {
             // The node may turn out to be silent, or another one may come back.
@@ -407,7 +411,7 @@ struct Switchboard: Sendable {
             return
         }
         scope.effects.append(.tell(.hedged))
-        calls[id]?.wasOverdue = isOverdue
+        if isOverdue { calls[id]?.wasOverdue = true }
         calls[id]?.isInDoubt = call.command.hasToken
         if let lease {
             calls[id]?.avoided = link.endpoint
