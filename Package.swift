@@ -38,6 +38,13 @@ func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
     .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict + optimised)
 }
 
+extension Target {
+    func using(plugin: String) -> Target {
+        plugins = [.plugin(name: plugin)]
+        return self
+    }
+}
+
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
 let plain: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
@@ -91,6 +98,10 @@ let package = Package(
         shared("Essentials"),
         shared("HashSlots"),
         library("Histories"),
+        // The plugin records the commit.
+        library("MartletBuild", ["Essentials"]).using(plugin: "MartletCommitPlugin"),
+        .plugin(
+            name: "MartletCommitPlugin", capability: .buildTool(), exclude: ["record-commit.sh"]),
         // Layer 1: pure.
         library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),
@@ -121,11 +132,14 @@ let package = Package(
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials"]),
         library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
         library("Logging", ["Essentials", "Platform"]),
-        library("Settings", ["Commands", "Essentials", "Logging", "Placement", "Platform"]),
+        library(
+            "Settings",
+            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]),
         library(
             "Admin",
             [
-                "Backups", "CMicroHTTPD", "Commands", "Essentials", "Logging", "Membership",
+                "Backups", "CMicroHTTPD", "Commands", "Essentials", "Logging", "MartletBuild",
+                "Membership",
                 "Placement", "Platform", "Settings",
             ]),
         // Layer 4.
@@ -134,7 +148,8 @@ let package = Package(
             [
                 "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus", "Engine",
                 "Essentials", "HashSlots", "Hashing",
-                "Logging", "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP",
+                "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
+                "Platform", "RESP",
                 "Records", "Settings", "Storage",
             ]),
         library(
@@ -148,16 +163,21 @@ let package = Package(
         shared("MartletClient", ["Essentials", "HashSlots", "RESP"]),
         // Layer 5.
         program("martlet", ["Platform", "Server"]),
-        program("martletctl", ["Backups", "Essentials", "Placement", "Platform"]),
+        program("martletctl", ["Backups", "Essentials", "MartletBuild", "Placement", "Platform"]),
         program(
             "martlet-bench",
             [
-                "Essentials", "HashSlots", "MartletClient", "Platform", "RESP",
+                "Essentials", "HashSlots", "MartletBuild", "MartletClient", "Platform", "RESP",
             ]),
         program(
             "martlet-dump",
-            ["CZlib", "Essentials", "Hashing", "MartletClient", "Objects", "Platform"]),
-        program("martlet-sim", ["Essentials", "Membership", "Placement", "Platform", "Simulator"]),
+            [
+                "CZlib", "Essentials", "Hashing", "MartletBuild", "MartletClient", "Objects",
+                "Platform",
+            ]),
+        program(
+            "martlet-sim",
+            ["Essentials", "MartletBuild", "Membership", "Placement", "Platform", "Simulator"]),
 
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),

@@ -8,8 +8,9 @@ import Testing
     private static let files = Repository.sources.filter {
         pure.contains($0.target) || $0.path.hasPrefix("Sources/MartletClient/Core/")
     }
-    /// Hashing wraps C, in the one place where pure code needs it.
-    private static let safe = files.filter { $0.target != "Hashing" }
+    /// Hashing wraps C, in the one place where pure code needs it. MartletBuild has an attribute
+    /// that keeps the commit out of other modules' code.
+    private static let safe = files.filter { !["Hashing", "MartletBuild"].contains($0.target) }
 
     @Test func `pure targets have no unsafe code`() {
         let words = /\bunsafe\b|@unchecked|\bUnsafe\w+|withUnsafe|@_/
