@@ -37,3 +37,14 @@ static inline int martlet_identify_file(const char *path, struct martlet_file_id
     identity->has_created = (found.stx_mask & STATX_BTIME) != 0 && identity->created_ns != 0;
     return 0;
 }
+
+/* The number of CPUs in the affinity mask of a process; 0 if the call fails. */
+static inline int martlet_affinity_count(int process) {
+    unsigned long mask[8192 / (8 * sizeof(unsigned long))] = {0};
+    if (syscall(__NR_sched_getaffinity, process, sizeof mask, mask) < 0) return 0;
+    int count = 0;
+    for (unsigned long i = 0; i < sizeof mask / sizeof mask[0]; i++) {
+        count += __builtin_popcountl(mask[i]);
+    }
+    return count;
+}

@@ -50,7 +50,8 @@ public enum CommandLineTool {
         of failure: Failure, in name: String, help: String
     ) -> (ExitStatus, complaint: String) {
         switch failure {
-        case .usage(let reason): (.usage, "\(name): \(reason) (see \(help))\n")
+        case .usage(let reason):
+            (.usage, "\(name): \(Secrets.redacted(reason, separators: "=")) (see \(help))\n")
         case .failed(let reason): (.failed, "\(name): \(reason)\n")
         }
     }

@@ -184,6 +184,8 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     /// Keeps `handle` alive, and known to `stop`, until it is forgotten.
     func remember(_ handle: any LoopHandle) { handles[ObjectIdentifier(handle)] = handle }
 
+    func handle(_ id: ObjectIdentifier) -> (any LoopHandle)? { handles[id] }
+
     func forget(_ handle: any LoopHandle) { handles[ObjectIdentifier(handle)] = nil }
 
     private func run() {

@@ -69,7 +69,7 @@ public enum FileSystem {
     }
 
     /// Reads a whole file. Files that announce no size, as those of the proc file system, too.
-    public static func read(_ path: String) throws(PlatformError) -> [UInt8] {
+    public static func read(_ path: String, bytesMax: Int = .max) throws(PlatformError) -> [UInt8] {
         let file = try OpenFile(path, O_RDONLY)
         var bytes: [UInt8] = []
         let step = 64 * 1024
@@ -82,6 +82,10 @@ public enum FileSystem {
             if count < 0, errno != EINTR { throw .last(operation: "reading", subject: path) }
             bytes.removeLast(step - max(count, 0))
             if count == 0 { return bytes }
+            guard bytes.count <= bytesMax else {
+                throw .failed(
+                    operation: "reading", subject: path, reason: "larger than \(bytesMax) bytes")
+            }
         }
     }
 

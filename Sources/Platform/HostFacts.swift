@@ -1,3 +1,4 @@
+internal import CLinux
 internal import CUV
 internal import Glibc
 
@@ -14,8 +15,16 @@ public enum HostFacts {
     /// The model of the first processor, empty where the system does not tell.
     public static var processorModel: String { field("model name", of: "/proc/cpuinfo") }
 
-    /// Processors that may run this machine's programs.
-    public static var processorCount: Int { sysconf(Int32(_SC_NPROCESSORS_ONLN)) }
+    /// The CPUs that this process may use, given its affinity mask and its cgroup's quota. A quota
+    /// can make it a fraction.
+    public static var processors: Double {
+        let allowed = Int(martlet_affinity_count(getpid()))
+        let count = Double(allowed > 0 ? allowed : sysconf(Int32(_SC_NPROCESSORS_ONLN)))
+        return min(count, ControlGroup.own.processorsMax ?? count)
+    }
+
+    /// `processors`, rounded up: for sizing thread pools.
+    public static var processorCount: Int { Int(processors.rounded(.up)) }
 
     public static var memoryBytes: Int {
         sysconf(Int32(_SC_PHYS_PAGES)) * sysconf(Int32(_SC_PAGESIZE))

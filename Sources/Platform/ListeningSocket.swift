@@ -1,5 +1,5 @@
-internal import CUV
 internal import Glibc
+internal import Synchronization
 
 /// A socket that is bound and listens: made before the loops run, so that an address in use is
 /// told at once, and then accepted from by a `TCPListener`.
@@ -7,68 +7,86 @@ public final class ListeningSocket: Sendable {
     /// Connections that the kernel completes ahead of us; it caps them by `net.core.somaxconn`.
     public static let backlogDefault: Int32 = 1024
 
-    /// Where it listens: the port that the system chose when 0 was asked for.
+    static let socketKind =
+        Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue) | Int32(SOCK_NONBLOCK.rawValue)
+
+    /// Where it listens: the port that the system chose when 0 was asked for. A Unix domain socket
+    /// has its path as the host, and port 0.
     public let address: SocketAddress
     let descriptor: Int32
+    /// The file of a Unix domain socket, until it is removed.
+    private let file: Mutex<String?>
+
+    init(_ descriptor: Int32, at address: SocketAddress, file: String?) {
+        self.descriptor = descriptor
+        self.address = address
+        self.file = Mutex(file)
+    }
 
     /// Binds and listens. An empty host or `*` is every interface; a name is resolved (blocking).
-    public init(
-        _ wanted: SocketAddress, backlog: Int32 = ListeningSocket.backlogDefault
+    ///
+    /// - Parameter isDualStack: whether `[::]` takes IPv4 connections too.
+    public convenience init(
+        _ wanted: SocketAddress, backlog: Int32 = ListeningSocket.backlogDefault,
+        isDualStack: Bool = false, resolver: NameResolver = .shared
     ) throws(PlatformError) {
-        let native = try Self.resolve(wanted)
-        let kind = Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue)
-        let descriptor = socket(native.family, kind | Int32(SOCK_NONBLOCK.rawValue), 0)
-        guard descriptor >= 0 else {
-            throw .last(operation: "creating a socket", subject: wanted.description)
+        let descriptor = try Self.open(
+            try Self.resolve(wanted, resolver), named: wanted.description, backlog: backlog,
+            isDualStack: isDualStack)
+        let bound = unsafe NativeAddress { unsafe getsockname(descriptor, $0, &$1) == 0 }
+        self.init(descriptor, at: bound?.address ?? wanted, file: nil)
+    }
+
+    deinit {
+        removeFile()
+        close(descriptor)
+    }
+
+    /// Removes the file of a Unix domain socket. Idempotent.
+    public func removeFile() {
+        file.withLock { file in
+            if let file { unsafe unlink(file) }
+            file = nil
         }
-        do throws(PlatformError) {
-            try Self.listen(on: descriptor, at: native, backlog: backlog, wanted: wanted)
-        } catch {
+    }
+
+    static func open(
+        _ native: NativeAddress, named name: String, backlog: Int32 = backlogDefault,
+        isDualStack: Bool
+    ) throws(PlatformError) -> Int32 {
+        let descriptor = socket(native.family, socketKind, 0)
+        guard descriptor >= 0 else { throw .last(operation: "creating a socket", subject: name) }
+        // A restart must not wait for the connections of the process before to leave TIME_WAIT.
+        setOption(SO_REUSEADDR, SOL_SOCKET, to: true, on: descriptor)
+        if native.family == AF_INET6 {
+            setOption(IPV6_V6ONLY, Int32(IPPROTO_IPV6), to: !isDualStack, on: descriptor)
+        }
+        let isBound = unsafe native.withPointer { unsafe bind(descriptor, $0, $1) == 0 }
+        guard isBound, listen(descriptor, backlog) == 0 else {
+            let error = PlatformError.last(
+                operation: isBound ? "listening" : "binding", subject: name)
             close(descriptor)
             throw error
         }
-        self.descriptor = descriptor
-        let bound = unsafe NativeAddress { unsafe getsockname(descriptor, $0, &$1) == 0 }
-        address = bound?.address ?? wanted
+        return descriptor
     }
 
-    deinit { close(descriptor) }
-
-    private static func listen(
-        on descriptor: Int32, at native: NativeAddress, backlog: Int32, wanted: SocketAddress
-    ) throws(PlatformError) {
-        // A restart must not wait for the connections of the process before to leave TIME_WAIT.
-        setOption(SO_REUSEADDR, SOL_SOCKET, on: descriptor)
-        // Else a wildcard IPv6 socket takes the IPv4 port too, and an IPv4 listener clashes.
-        if native.family == AF_INET6 { setOption(IPV6_V6ONLY, Int32(IPPROTO_IPV6), on: descriptor) }
-        let bound = unsafe native.withPointer { unsafe bind(descriptor, $0, $1) }
-        guard bound == 0 else {
-            throw .last(operation: "binding", subject: wanted.description)
-        }
-        guard Glibc.listen(descriptor, backlog) == 0 else {
-            throw .last(operation: "listening", subject: wanted.description)
-        }
+    private static func setOption(
+        _ option: Int32, _ level: Int32, to isOn: Bool, on descriptor: Int32
+    ) {
+        var value: Int32 = isOn ? 1 : 0
+        unsafe setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<Int32>.size))
     }
 
-    private static func setOption(_ option: Int32, _ level: Int32, on descriptor: Int32) {
-        var enabled: Int32 = 1
-        let size = socklen_t(MemoryLayout<Int32>.size)
-        unsafe setsockopt(descriptor, level, option, &enabled, size)
-    }
-
-    private static func resolve(_ wanted: SocketAddress) throws(PlatformError) -> NativeAddress {
-        let isWildcard = wanted.host.isEmpty || wanted.host == "*"
-        let host = isWildcard ? "0.0.0.0" : wanted.host
-        if let native = NativeAddress(SocketAddress(host: host, port: wanted.port)) {
-            return native
+    private static func resolve(
+        _ wanted: SocketAddress, _ resolver: NameResolver
+    ) throws(PlatformError) -> NativeAddress {
+        func native(_ host: String) -> NativeAddress? {
+            NativeAddress(SocketAddress(host: host, port: wanted.port))
         }
-        var hints = unsafe addrinfo()
-        unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-        unsafe hints.ai_flags = AI_PASSIVE
-        var answer: UnsafeMutablePointer<addrinfo>?
-        let status = unsafe getaddrinfo(host, String(wanted.port), &hints, &answer)
-        defer { unsafe freeaddrinfo(answer) }
-        guard status == 0, let found = unsafe NativeAddress.list(answer).first else {
+        let host = wanted.host.isEmpty || wanted.host == "*" ? "0.0.0.0" : wanted.host
+        if let numeric = native(host) { return numeric }
+        guard let found = try resolver.lookUp(host).get().first.flatMap(native) else {
             throw .hostNotFound(host)
         }
         return found

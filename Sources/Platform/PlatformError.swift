@@ -7,8 +7,12 @@ public enum PlatformError: Error, Equatable, CustomStringConvertible {
     case addressInUse(String)
     /// No interface of this machine has the address.
     case addressNotAvailable(String)
-    /// The name has no address, or no resolver answered.
+    /// The name has no address.
     case hostNotFound(String)
+    /// It is unknown whether the name has an address.
+    case lookupFailed(String, reason: String)
+    /// A name could not be resolved, and its last known address could not be reached.
+    indirect case lastKnownAddressFailed(lookup: PlatformError, connect: PlatformError)
     case connectionRefused(String)
     case connectionReset(String)
     case timedOut(String)
@@ -24,7 +28,10 @@ public enum PlatformError: Error, Equatable, CustomStringConvertible {
         switch self {
         case .addressInUse(let address): "\(address): address already in use"
         case .addressNotAvailable(let address): "\(address): not an address of this machine"
-        case .hostNotFound(let host): "\(host): host not found"
+        case .hostNotFound(let host): "\(host): host not found in DNS"
+        case .lookupFailed(let host, let reason): "\(host): DNS lookup failed: \(reason)"
+        case .lastKnownAddressFailed(let lookup, let connect):
+            "\(lookup); at its last known address: \(connect)"
         case .connectionRefused(let address): "\(address): connection refused"
         case .connectionReset(let address): "\(address): connection reset"
         case .timedOut(let address): "\(address): timed out"
@@ -51,9 +58,6 @@ extension PlatformError {
         case UV_ETIMEDOUT.rawValue: self = .timedOut(subject)
         case UV_EACCES.rawValue, UV_EPERM.rawValue: self = .permissionDenied(subject)
         case UV_ENOENT.rawValue: self = .notFound(subject)
-        case UV_EAI_NONAME.rawValue, UV_EAI_NODATA.rawValue, UV_EAI_AGAIN.rawValue,
-            UV_EAI_FAIL.rawValue:
-            self = .hostNotFound(subject)
         default:
             let reason = unsafe String(cString: uv_strerror(status))
             self = .failed(operation: operation, subject: subject, reason: reason)

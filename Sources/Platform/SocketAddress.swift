@@ -49,9 +49,27 @@ extension SocketAddress {
     /// Whether it stands for every interface, hence is nothing that another machine could dial.
     public var isWildcard: Bool { NativeAddress(self)?.isUnspecified ?? false }
 
-    /// Whoever the connected socket `descriptor` leads to; nil when it leads nowhere any more.
+    /// Whether the host is a numeric IPv6 address.
+    public var isIPv6: Bool { NativeAddress(self)?.family == AF_INET6 }
+
+    /// Where to dial a member that announces this address. A wildcard host is replaced by the host
+    /// of the member's peer address. If that is loopback, all members share one machine, and the
+    /// host under which the caller has reached that machine is used.
+    public func dialable(peer: SocketAddress?, reachedAt: String) -> SocketAddress {
+        guard host.isEmpty || isWildcard else { return self }
+        guard let peer, !peer.isLoopback, !peer.isWildcard else {
+            return SocketAddress(host: reachedAt, port: port)
+        }
+        return SocketAddress(host: peer.host, port: port)
+    }
+
+    /// Whoever the connected socket `descriptor` leads to; nil when it leads nowhere any more. The
+    /// client of a Unix domain socket has no address, and is given the socket's path and port 0.
     public init?(peerOf descriptor: Int32) {
-        let native = unsafe NativeAddress { unsafe getpeername(descriptor, $0, &$1) == 0 }
+        var native = unsafe NativeAddress { unsafe getpeername(descriptor, $0, &$1) == 0 }
+        if native?.family == AF_UNIX {
+            native = unsafe NativeAddress { unsafe getsockname(descriptor, $0, &$1) == 0 }
+        }
         guard let native else { return nil }
         self = native.address
     }
@@ -76,6 +94,18 @@ struct NativeAddress {
                 address.host, port, raw.assumingMemoryBound(to: sockaddr_in6.self))
         }
         guard status == 0 else { return nil }
+        self.init(storage: storage)
+    }
+
+    /// The address of a Unix domain socket; nil when the path is too long.
+    init?(path: String) {
+        guard path.utf8.count <= ListeningSocket.pathBytesMax else { return nil }
+        var storage = sockaddr_storage()
+        storage.ss_family = sa_family_t(AF_UNIX)
+        unsafe withUnsafeMutableBytes(of: &storage) { bytes in
+            // The path follows two bytes of family.
+            unsafe UnsafeMutableRawBufferPointer(rebasing: bytes[2...]).copyBytes(from: path.utf8)
+        }
         self.init(storage: storage)
     }
 
@@ -117,8 +147,11 @@ struct NativeAddress {
         _ body: (_ address: UnsafePointer<sockaddr>, _ size: socklen_t) -> Result
     ) -> Result {
         let size =
-            family == AF_INET6
-            ? MemoryLayout<sockaddr_in6>.size : MemoryLayout<sockaddr_in>.size
+            switch family {
+            case AF_INET6: MemoryLayout<sockaddr_in6>.size
+            case AF_UNIX: MemoryLayout<sockaddr_un>.size
+            default: MemoryLayout<sockaddr_in>.size
+            }
         return unsafe withUnsafePointer(to: storage) { pointer in
             unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) {
                 unsafe body($0, socklen_t(size))
@@ -151,8 +184,26 @@ struct NativeAddress {
         unsafe withUnsafeBytes(of: storage) { bytes in unsafe Array(bytes[8..<16]) }
     }
 
-    /// The numeric form.
+    /// The numeric host, with the interface that a link-local IPv6 address needs.
+    var scopedHost: String {
+        let scope = unsafe withUnsafeBytes(of: storage) {
+            unsafe $0.load(as: sockaddr_in6.self).sin6_scope_id
+        }
+        var name = [CChar](repeating: 0, count: Int(IF_NAMESIZE))
+        guard family == AF_INET6, scope != 0, unsafe if_indextoname(scope, &name) != nil else {
+            return address.host
+        }
+        let bytes = name.prefix { $0 != 0 }.map { UInt8(truncatingIfNeeded: $0) }
+        return address.host + "%" + String(decoding: bytes, as: UTF8.self)
+    }
+
+    /// The numeric form. The IPv4 client of a dual-stack socket has its IPv4 address.
     var address: SocketAddress {
+        if family == AF_UNIX {
+            let bytes = unsafe withUnsafeBytes(of: storage) { unsafe Array($0) }
+            let path = bytes.dropFirst(2).prefix { $0 != 0 }
+            return SocketAddress(host: String(decoding: path, as: UTF8.self), port: 0)
+        }
         // The longest IPv6 text with an embedded IPv4 address and a NUL is 46 bytes.
         let host = unsafe withUnsafeTemporaryAllocation(of: CChar.self, capacity: 64) { text in
             guard let base = text.baseAddress else { return "" }
@@ -164,6 +215,9 @@ struct NativeAddress {
         let port = unsafe withUnsafeBytes(of: storage) { bytes in
             unsafe UInt16(bytes[2]) << 8 | UInt16(bytes[3])
         }
-        return SocketAddress(host: host, port: port)
+        let mapping = "::ffff:"
+        let isMapped = host.hasPrefix(mapping) && host.contains(".")
+        return SocketAddress(
+            host: isMapped ? String(host.dropFirst(mapping.count)) : host, port: port)
     }
 }

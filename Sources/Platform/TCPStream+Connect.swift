@@ -5,15 +5,20 @@ internal import Glibc
 extension TCPStream {
     /// Connects, and tells `handler`: `streamConnected`, or `streamClosed` with the reason.
     ///
-    /// A name is resolved on a thread of libuv, and its addresses are tried in turn, all within
-    /// `timeoutMs`. What is written before is queued. The stream may be closed at any time.
+    /// A name is resolved and its addresses are tried in turn, all within `timeoutMs`. If the
+    /// lookup fails or is slow, the name's last known addresses are tried. What is written before
+    /// is queued. The stream may be closed at any time.
+    ///
+    /// - Parameter lookupMsMax: for callers that retry: fail once the name's lookup has been in
+    ///   flight this long, be it since an earlier attempt.
     public static func connect(
-        loop: EventLoop, to address: SocketAddress, timeoutMs: UInt64, handler: any StreamHandler
+        loop: EventLoop, to address: SocketAddress, timeoutMs: UInt64, lookupMsMax: UInt64? = nil,
+        resolver: NameResolver = .shared, handler: any StreamHandler
     ) -> TCPStream {
         let stream = TCPStream(loop: loop, peer: address, handler: handler, state: .connecting)
-        let connector = Connector(stream, timeoutMs: timeoutMs)
+        let connector = Connector(stream, timeoutMs: timeoutMs, resolver)
         stream.connector = connector
-        connector.start()
+        connector.start(lookupMsMax: lookupMsMax)
         return stream
     }
 
@@ -32,65 +37,90 @@ extension TCPStream {
 /// It lives until libuv has answered its last request, which may be after its stream was closed.
 @safe
 final class Connector {
+    /// How long a lookup may take before the last known addresses are used instead.
+    private static let fallbackAfterMs: UInt64 = 250
+
     private let stream: TCPStream
-    private let deadline: Timer
+    private let resolver: NameResolver
+    private var deadline: Timer?
+    private var lookup: NameResolver.Wait?
+    private var lookupDeadline: Timer?
     private var addresses: ArraySlice<NativeAddress> = []
     private let connectRequest: UnsafeMutablePointer<uv_connect_t>
-    private let resolveRequest: UnsafeMutablePointer<uv_getaddrinfo_t>
 
-    init(_ stream: TCPStream, timeoutMs: UInt64) {
+    init(_ stream: TCPStream, timeoutMs: UInt64, _ resolver: NameResolver) {
         self.stream = stream
+        self.resolver = resolver
         unsafe connectRequest = .allocate(capacity: 1)
-        unsafe resolveRequest = .allocate(capacity: 1)
-        deadline = Timer(loop: stream.loop) { [stream] in
-            stream.close(.timedOut(stream.peer.description))
+        deadline = Timer(loop: stream.loop) { [unowned self] in
+            fail(lookup == nil ? .timedOut(stream.peer.description) : slowLookup)
         }
-        deadline.set(afterMs: timeoutMs)
+        deadline?.set(afterMs: timeoutMs)
     }
 
     deinit {
-        deadline.close()
+        stop()
         unsafe connectRequest.deallocate()
-        unsafe resolveRequest.deallocate()
     }
 
-    func start() {
-        if let native = NativeAddress(stream.peer) {
-            addresses = [native]
-            tryNext(after: 0)
-        } else {
-            resolve()
-        }
+    func start(lookupMsMax: UInt64?) {
+        guard let native = NativeAddress(stream.peer) else { return resolve(lookupMsMax) }
+        addresses = [native]
+        tryNext(after: 0)
     }
 
-    /// Ends the waiting; requests under way still answer, and find the stream closed.
-    func stop() { deadline.close() }
+    /// Ends the waiting; a connect request in flight still answers, and finds the stream closed.
+    func stop() {
+        deadline?.close()
+        endLookup()
+    }
 
     // MARK: Resolving
 
-    private func resolve() {
-        var hints = unsafe addrinfo()
-        unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
-        unsafe resolveRequest.pointee.data = Unmanaged.passRetained(self).toOpaque()
-        let peer = stream.peer
-        let status = unsafe uv_getaddrinfo(
-            stream.loop.uv, resolveRequest,
-            { request, status, answer in
-                guard let data = unsafe request?.pointee.data else { return }
-                let connector = unsafe Unmanaged<Connector>.fromOpaque(data).takeRetainedValue()
-                connector.resolved(status, unsafe NativeAddress.list(answer))
-                unsafe uv_freeaddrinfo(answer)
-            }, peer.host, String(peer.port), &hints)
-        guard status != 0 else { return }
-        unsafe Unmanaged.passUnretained(self).release()
-        fail(status)
+    private var slowLookup: PlatformError { .lookupFailed(stream.peer.host, reason: "timed out") }
+
+    private func resolve(_ lookupMsMax: UInt64?) {
+        let loop = stream.loop
+        // The loop's table, not the lookup's thread, keeps the stream: it may be long gone.
+        let id = ObjectIdentifier(stream)
+        let name = stream.peer.host
+        let start = resolver.resolve(name) { answer in
+            loop.post {
+                let connector = (loop.handle(id) as? TCPStream)?.connector
+                if connector?.lookup?.name == name { connector?.resolved(answer) }
+            }
+        }
+        switch start {
+        case .answered(let answer): resolved(answer)
+        case .waiting(let wait):
+            lookup = wait
+            let limitMs = wait.lastKnown.isEmpty ? lookupMsMax : Self.fallbackAfterMs
+            guard let limitMs else { return }
+            lookupDeadline = Timer(loop: loop) { [unowned self] in resolved(.failure(slowLookup)) }
+            lookupDeadline?.set(afterMs: limitMs - min(limitMs, wait.elapsedMs))
+        }
     }
 
-    private func resolved(_ status: Int32, _ found: [NativeAddress]) {
+    private func endLookup() {
+        if let lookup { resolver.cancel(lookup) }
+        lookup = nil
+        lookupDeadline?.close()
+    }
+
+    private func resolved(_ answer: NameResolver.Answer) {
+        var hosts = lookup?.lastKnown ?? []
+        endLookup()
         guard stream.state == .connecting else { return }
-        guard status == 0 else { return fail(status) }
-        addresses = found[...]
-        tryNext(after: UV_EAI_NONAME.rawValue)
+        switch answer {
+        case .success(let found): hosts = found
+        case .failure(let error):
+            guard !hosts.isEmpty else { return fail(error) }
+            stream.lookupFailure = error
+        }
+        let port = stream.peer.port
+        addresses = hosts.compactMap { NativeAddress(SocketAddress(host: $0, port: port)) }[...]
+        guard !addresses.isEmpty else { return fail(.hostNotFound(stream.peer.host)) }
+        tryNext(after: 0)
     }
 
     // MARK: Connecting
@@ -125,9 +155,13 @@ final class Connector {
     }
 
     private func fail(_ status: Int32) {
-        let isUnresolved =
-            status <= UV_EAI_ADDRFAMILY.rawValue && status >= UV_EAI_PROTOCOL.rawValue
-        let subject = isUnresolved ? stream.peer.host : stream.peer.description
-        stream.close(PlatformError(status: status, operation: "connecting", subject: subject))
+        let subject = stream.peer.description
+        fail(PlatformError(status: status, operation: "connecting", subject: subject))
+    }
+
+    /// A failure at a last known address says nothing about the peer, which may have moved.
+    private func fail(_ error: PlatformError) {
+        guard let cause = stream.lookupFailure else { return stream.close(error) }
+        stream.close(.lastKnownAddressFailed(lookup: cause, connect: error))
     }
 }

@@ -2,7 +2,7 @@ internal import CUV
 internal import Essentials
 internal import Glibc
 
-/// A TCP connection on a loop. Confined to its loop.
+/// A TCP connection, or an accepted Unix domain one, on a loop. Confined to its loop.
 ///
 /// Reading costs one system call a readable socket and allocates nothing: all streams of a loop
 /// read into one buffer. `write` costs one system call, unless the peer is slow; then what is left
@@ -36,6 +36,8 @@ public final class TCPStream: LoopHandle {
     private var ignoredBytesMax: Int?
     /// What a connection under way needs; nil once it is made.
     var connector: Connector?
+    /// Why the peer's last known address was dialled instead of a current one.
+    public internal(set) var lookupFailure: PlatformError?
 
     init(loop: EventLoop, peer: SocketAddress, handler: any StreamHandler, state: State) {
         invariant(loop.isCurrent, "a stream was made off its loop")

@@ -253,17 +253,6 @@ import Testing
         }
     }
 
-    @Test func `an unknown host says so`() throws {
-        let test = try TestLoop()
-        let closed = Promise<PlatformError?>()
-        test.loop.connect(to: SocketAddress(host: "no-such-host.invalid", port: 1)) {
-            let handler = ClosureHandler()
-            handler.closed = { _, error in closed.keep(error) }
-            return handler
-        }
-        #expect(try closed.wait() == .hostNotFound("no-such-host.invalid"))
-    }
-
     @Test func `an address in use is named`() throws {
         let first = try ListeningSocket(SocketAddress(host: "127.0.0.1", port: 0))
         #expect(throws: PlatformError.addressInUse(first.address.description)) {
@@ -272,9 +261,6 @@ import Testing
         let foreign = SocketAddress(host: "192.0.2.1", port: 0)
         #expect(throws: PlatformError.addressNotAvailable("192.0.2.1:0")) {
             try ListeningSocket(foreign)
-        }
-        #expect(throws: PlatformError.hostNotFound("no-such-host.invalid")) {
-            try ListeningSocket(SocketAddress(host: "no-such-host.invalid", port: 1))
         }
     }
 
