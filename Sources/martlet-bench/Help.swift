@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletBuild
 
 /// What `martlet-bench --help` prints.
 enum Help {
@@ -6,7 +6,7 @@ enum Help {
     private static let width = 96
     private static let indentation = 28
 
-    static let versionLine = "martlet-bench \(Release.version)\n"
+    static let versionLine = Build.versionLine(of: "martlet-bench")
 
     static var text: String {
         var out = """

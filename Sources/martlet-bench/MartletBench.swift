@@ -27,11 +27,8 @@ internal import Platform
     }
 
     private static func password(_ options: Options) throws(Failure) -> String? {
-        guard let file = options.passwordFile else {
-            return unsafe getenv("MARTLET_PASSWORD").map { unsafe String(cString: $0) }
-        }
         do throws(PlatformError) {
-            return String(try FileSystem.readText(file).prefix { !$0.isNewline })
+            return try Secrets.clientPassword(file: options.passwordFile)
         } catch {
             throw .failed(error.description)
         }

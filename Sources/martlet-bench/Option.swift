@@ -77,7 +77,7 @@ struct Option: Sendable {
         Option(
             "--password-file", "FILE",
             "The password is the first line of FILE. Without this option it is taken from "
-                + "MARTLET_PASSWORD, if that is set."
+                + "MARTLET_PASSWORD or MARTLET_PASSWORD_FILE."
         ) { options, text in options.passwordFile = text },
         Option(
             "--consistency", "TEXT",

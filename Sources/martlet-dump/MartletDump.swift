@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Glibc
+internal import MartletBuild
 internal import MartletClient
 internal import Platform
 
@@ -22,7 +23,7 @@ typealias Failure = CommandLineTool.Failure
     private static func run(_ arguments: [String]) async throws {
         if arguments.contains("--help") { return CommandLineTool.write(Options.help) }
         if arguments.contains("--version") {
-            return CommandLineTool.write("martlet-dump \(Release.version)\n")
+            return CommandLineTool.write(Build.versionLine(of: "martlet-dump"))
         }
         let options = try Options(arguments)
         var progress = Progress()
@@ -40,9 +41,7 @@ typealias Failure = CommandLineTool.Failure
 
     private static func connect(_ options: Options) throws -> Martlet {
         var configuration = Martlet.Configuration(nodes: options.nodes)
-        configuration.password = unsafe getenv("MARTLET_PASSWORD").map {
-            unsafe String(cString: $0)
-        }
+        configuration.password = try Secrets.clientPassword()
         // A page is hundreds of commands.
         configuration.timeout = .seconds(20)
         configuration.readPatience = .seconds(10)

@@ -29,8 +29,8 @@ struct Options {
           --json            say what was done as JSON
           --help, --version
 
-        A password is taken from MARTLET_PASSWORD. For a copy of a whole cluster 'martletctl
-        backup' is faster, and keeps all contexts.
+        A password is taken from MARTLET_PASSWORD or MARTLET_PASSWORD_FILE. For a copy of a whole
+        cluster 'martletctl backup' is faster, and keeps all contexts.
 
         Exit status: 0 done, 1 failed, 2 wrong usage.
 

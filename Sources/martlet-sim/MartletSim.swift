@@ -1,5 +1,6 @@
 internal import Essentials
 internal import Glibc
+internal import MartletBuild
 internal import Platform
 internal import Simulator
 
@@ -26,7 +27,7 @@ internal import Simulator
         }
         let options = try Options(arguments)
         if options.wantsHelp || options.wantsVersion {
-            let version = "martlet-sim \(Release.version)\n"
+            let version = Build.versionLine(of: "martlet-sim")
             Output.write(options.wantsHelp ? Options.help : version)
             return .done
         }

@@ -48,6 +48,13 @@ struct AdminClient {
         }
     }
 
+    /// Where to ask a member of this node's status; nil if it has no usable admin address.
+    func address(of member: JSON) -> SocketAddress? {
+        if member["self"]?.bool == true { return address }
+        return SocketAddress(member["admin_address"]?.string ?? "")?.dialable(
+            peer: SocketAddress(member["peer_address"]?.string ?? ""), reachedAt: address.host)
+    }
+
     static func parse(_ body: [UInt8]) throws(Failure) -> JSON {
         do throws(JSON.ParsingError) {
             return try JSON(parsing: body)

@@ -1,4 +1,5 @@
 internal import Essentials
+internal import MartletBuild
 internal import Platform
 
 /// One subcommand: what it is called, what it is for, and what it does.
@@ -33,7 +34,7 @@ struct Command: Sendable {
         }
     }
 
-    static let versionLine = "martletctl \(Release.version)\n"
+    static let versionLine = Build.versionLine(of: "martletctl")
 }
 
 /// A command with what it was given.

@@ -20,7 +20,7 @@ enum Help {
               --json                      Print the node's answer as JSON, for programs.
               --watch                     Ask again every two seconds, until it is interrupted.
               --password-file FILE        The password is the first line of FILE. Without this
-                                          option it is MARTLET_PASSWORD, if that is set.
+                                          option: MARTLET_PASSWORD or MARTLET_PASSWORD_FILE.
               --help, -h                  Print this, or with a command, how to use it.
               --version                   Print the version.
 

@@ -6,10 +6,11 @@ internal import Platform
     private static let watchPauseSeconds: UInt32 = 2
 
     static func main() {
-        let password = unsafe getenv("MARTLET_PASSWORD").map { unsafe String(cString: $0) }
+        let environment = ProgramEnvironment.all
         while true {
             let outcome = Program.run(
-                Array(ProgramArguments.all.dropFirst()), password: password)
+                Array(ProgramArguments.all.dropFirst()), password: environment["MARTLET_PASSWORD"],
+                passwordFile: environment["MARTLET_PASSWORD_FILE"])
             // A terminal shows the newest, a file or a pipe all of them.
             if outcome.isWatched, isatty(STDOUT_FILENO) == 1 {
                 CommandLineTool.write("\u{1B}[H\u{1B}[2J")

@@ -51,21 +51,4 @@ struct Options {
         index += 1
         return arguments[index - 1]
     }
-
-    /// The first line of the password file, when one is given.
-    func password() throws(Failure) -> String? {
-        guard let passwordFile else { return nil }
-        let bytes: [UInt8]
-        do throws(PlatformError) {
-            bytes = try FileSystem.read(passwordFile)
-        } catch {
-            throw .failed(error.description)
-        }
-        let line = bytes.prefix { $0 != 0x0A }
-        let password = line.last == 0x0D ? line.dropLast() : line
-        guard let text = String(validating: password, as: UTF8.self) else {
-            throw .failed("\(passwordFile): no text in UTF-8")
-        }
-        return text
-    }
 }

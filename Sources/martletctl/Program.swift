@@ -17,9 +17,12 @@ enum Program {
     }
 
     /// - Parameter password: `MARTLET_PASSWORD`, when it is set.
-    static func run(_ arguments: [String], password: String?) -> Outcome {
+    /// - Parameter passwordFile: `MARTLET_PASSWORD_FILE`, when it is set.
+    static func run(
+        _ arguments: [String], password: String?, passwordFile: String? = nil
+    ) -> Outcome {
         do throws(Failure) {
-            return try perform(arguments, password: password)
+            return try perform(arguments, password: password, passwordFile: passwordFile)
         } catch {
             // It may have words of the server's, and of others behind that.
             let shown: Failure =
@@ -34,7 +37,7 @@ enum Program {
     }
 
     private static func perform(
-        _ arguments: [String], password: String?
+        _ arguments: [String], password: String?, passwordFile: String?
     ) throws(Failure) -> Outcome {
         // This is what bytes have become that are no text: another key, or password, is meant.
         for text in arguments + [password ?? ""] where text.unicodeScalars.contains("\u{FFFD}") {
@@ -57,8 +60,14 @@ enum Program {
         guard !options.wantsWatch || command.onlyLooks(words) else {
             throw .usage("'--watch' is for commands that only look at what a node does")
         }
-        let client = AdminClient(
-            address: options.admin, password: try options.password() ?? password)
+        let client: AdminClient
+        do throws(PlatformError) {
+            let password = try Secrets.clientPassword(
+                file: options.passwordFile, variable: password, fileVariable: passwordFile)
+            client = AdminClient(address: options.admin, password: password)
+        } catch {
+            throw .failed(error.description)
+        }
         let invocation = CommandInvocation(
             command: command, words: words, client: client, wantsJSON: options.wantsJSON)
         let output = try command.run(invocation)

@@ -48,6 +48,24 @@ import Testing
         #expect(result.requests[1].hasSuffix(#"{"directory":"/b","name":"monday"}"#))
     }
 
+    @Test func `a member with a wildcard admin address is asked at its peer host`() throws {
+        let client = AdminClient(address: SocketAddress(host: "asked", port: 1), password: nil)
+        for (peer, expected) in [("other:2", "other:3"), ("127.0.0.1:2", "asked:3")] {
+            let member: JSON = ["admin_address": "0.0.0.0:3", "peer_address": .string(peer)]
+            #expect(client.address(of: member)?.description == expected)
+        }
+    }
+
+    @Test func `one node is not asked in the place of several`() {
+        let status = """
+            {"members":[{"number":1,"admin_address":"127.0.0.1:1"},\
+            {"number":2,"admin_address":"127.0.0.1:1"}]}
+            """
+        let result = run("/b", replies: [status])
+        #expect(result.outcome.status == .failed)
+        #expect(result.outcome.complaint.contains("nodes 1 and 2 both have the admin address"))
+    }
+
     @Test func `what was made by others is dropped where one fails, and the reason is told`() {
         let failed = Self.report("failed", reason: #""the disk is full""#)
         let result = run(

@@ -1,3 +1,4 @@
+import Essentials
 import Foundation
 import Platform
 import Testing
@@ -414,12 +415,16 @@ import Testing
     }
 
     @Test func `version is told with and without a node`() {
+        let own = run("--version").outcome.output
+        #expect(own.hasPrefix("martletctl \(Release.version) (commit "))
         #expect(
             run("version", replies: FakeNode.reply(Self.status)).outcome.output
-                .hasPrefix("martletctl 0.1.0\nmartlet 0.1.0 at 127.0.0.1:"))
-        #expect(run("--version").outcome.output == "martletctl 0.1.0\n")
+                .hasPrefix(own + "martlet 0.1.0 at 127.0.0.1:"))
+        let newer = FakeNode.reply(#"{"node":{"version":"9","commit":"abc"}}"#)
+        #expect(run("version", replies: newer).outcome.output.contains("martlet 9 (commit abc) at"))
         let alone = run("--json", "version", replies: "")
-        #expect(alone.outcome.output == #"{"martletctl":"0.1.0","node":null}"# + "\n")
+        #expect(
+            alone.outcome.output.hasPrefix(#"{"martletctl":"\#(Release.version)","node":null,"#))
     }
 
     @Test func `placement needs no node`() {

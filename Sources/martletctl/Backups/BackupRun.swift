@@ -61,10 +61,13 @@ struct BackupRun {
         for member in status["members"]?.elements ?? [] where member["liveness"] != "lost" {
             let number = member["number"]?.integer ?? 0
             let text = member["admin_address"]?.string ?? ""
-            // How this one is reached is known.
-            let isAsked = member["self"]?.bool ?? false
-            guard let address = isAsked ? invocation.client.address : SocketAddress(text) else {
+            guard let address = invocation.client.address(of: member) else {
                 throw .failed("node \(number) is at no known address: '\(text)'")
+            }
+            if let other = nodes.first(where: { $0.client.address == address }) {
+                throw .failed(
+                    "nodes \(other.number) and \(number) both have the admin address \(address): "
+                        + "give each an 'admin-listen' or 'admin-advertise' that reaches it")
             }
             nodes.append(
                 Copier(

@@ -11,7 +11,7 @@ extension Command {
 
               --nodes MIN-MAX        how many members there may be
               --command PROGRAM      starts nodes, and cleans up after them: see below
-              --cpu PERCENT          of their machines' processors that all members use
+              --cpu PERCENT          of the CPUs available to them that all members use
               --disk PERCENT         of the room for data that is taken, where it is scarcest
               --p99 MS               within which 99 of 100 commands are answered
               --keys COUNT           that a member holds, replicas included, on average

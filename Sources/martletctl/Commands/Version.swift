@@ -1,4 +1,5 @@
 internal import Essentials
+internal import MartletBuild
 internal import Platform
 
 extension Command {
@@ -9,9 +10,11 @@ extension Command {
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
             var node: String?
+            var commit: String?
             do throws(Failure) {
                 let status = try AdminClient.parse(try invocation.client.get("/v1/status"))
                 node = status["node"]?["version"]?.string
+                commit = status["node"]?["commit"]?.string
             } catch {
                 // The own version is worth printing without a node, too.
                 node = nil
@@ -20,10 +23,15 @@ extension Command {
                 let versions: JSON = [
                     "martletctl": .string(Release.version),
                     "node": node.map(JSON.string) ?? nil,
+                    "martletctl_commit": .string(Build.commit),
+                    "node_commit": commit.map(JSON.string) ?? nil,
                 ]
                 return versions.text + "\n"
             }
-            let line = node.map { "martlet \(Table.printable($0)) at \(invocation.client.address)" }
+            let built = commit.map { " (commit \($0))" } ?? ""
+            let line = node.map {
+                "martlet \(Table.printable($0 + built)) at \(invocation.client.address)"
+            }
             return versionLine + (line ?? "no answer from \(invocation.client.address)") + "\n"
         })
 }

@@ -86,7 +86,7 @@ struct ClusterObserver {
         guard let found else { throw failure }
         clusterID = found.status["cluster"]?["id"]?.string
         let members = found.status["members"]?.elements ?? []
-        let others = members.compactMap { SocketAddress($0["admin_address"]?.string ?? "") }
+        let others = members.compactMap(client(found.address).address(of:))
         addresses = [found.address]
         for address in others + [first] where !addresses.contains(address) {
             addresses.append(address)
@@ -97,10 +97,8 @@ struct ClusterObserver {
     private func sample(_ members: [JSON]) -> [String: MemberSample] {
         var samples: [String: MemberSample] = [:]
         for member in members where member["liveness"] != "lost" {
-            // How the one that was asked is reached is known.
-            let isAsked = member["self"]?.bool ?? false
-            let told = SocketAddress(member["admin_address"]?.string ?? "")
-            guard let id = member["id"]?.string, let address = isAsked ? addresses[0] : told,
+            guard let id = member["id"]?.string,
+                let address = client(addresses[0]).address(of: member),
                 // Who does not answer is told as being away.
                 let answer = try? AdminClient.parse(client(address).get("/v1/metrics"))
             else { continue }

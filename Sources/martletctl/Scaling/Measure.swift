@@ -2,7 +2,7 @@ internal import Essentials
 
 /// What a cluster can have too much of. Each may have a threshold.
 enum Measure: String, CaseIterable, Sendable {
-    /// Percent of their machines' processors that the members use, all together.
+    /// Percent of the CPUs available to them that the members use, all together.
     case cpu
     /// Percent that the data takes of the room there is for it, at the member with the least left.
     case disk

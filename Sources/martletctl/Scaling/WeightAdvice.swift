@@ -21,7 +21,7 @@ struct WeightAdvice {
         let present = members.map(\.weight)
         let disks = members.compactMap(\.diskPercent)
         let requests = members.compactMap { member in
-            member.requestsPerSecond.map { $0 / max(1, member.processors ?? 1) }
+            member.requestsPerSecond.map { $0 / max(0.001, member.processors ?? 1) }
         }
         let strains = [(disks, Self.diskMin), (requests, Self.requestsMin)]
             .filter { figures, least in
