@@ -209,7 +209,7 @@ public struct AdminRouter: Sendable {
 
     private func rewrite() -> HTTPResponse {
         do throws(ConfigurationError) {
-            try configuration.rewrite()
+            for warning in try configuration.rewrite() { log.warn(warning, [:]) }
         } catch {
             return .error(error == .noFile ? 400 : 500, error.description)
         }

@@ -1,4 +1,5 @@
 public import Essentials
+internal import MartletBuild
 
 /// `GET /v1/status`: the node that was asked, and the cluster as it sees it.
 public struct StatusReport: Sendable {
@@ -194,6 +195,7 @@ public struct StatusReport: Sendable {
                 "id": .string(id),
                 "number": number.map(JSON.integer) ?? nil,
                 "version": .string(Release.version),
+                "commit": .string(Build.commit),
                 "uptime_seconds": .integer(uptimeSeconds),
                 "ready": .bool(unreadiness == nil),
                 "unreadiness": unreadiness.map(JSON.string) ?? nil,

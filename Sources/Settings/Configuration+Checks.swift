@@ -1,5 +1,5 @@
 internal import Placement
-internal import Platform
+public import Platform
 
 extension Configuration {
     /// Checks what no single setting can: relations between values, and that nothing is open to
@@ -66,10 +66,24 @@ extension Configuration {
                 + "(\(size.format(least)))")
     }
 
+    /// Every TCP address to bind, with the name of its setting.
+    public var boundAddresses: [(setting: String, address: SocketAddress)] {
+        listeners.compactMap(\.tcp).map { ("listen", $0) }
+            + [("peer-listen", peerListen), ("admin-listen", adminListen)]
+    }
+
     private func checkAddresses() throws(ConfigurationError) {
-        let addresses = [
-            ("listen", listen), ("peer-listen", peerListen), ("admin-listen", adminListen),
-        ]
+        guard listeners.contains(where: { $0.tcp != nil }) else {
+            throw .conflict(
+                name: "listen",
+                reason: "'listen' needs a TCP address, such as 127.0.0.1:7379: it is part of the "
+                    + "node's entry in the topology")
+        }
+        for (index, listener) in listeners.enumerated()
+        where listener.tcp?.port != 0 && listeners[..<index].contains(listener) {
+            throw .conflict(name: "listen", reason: "'listen' has \(listener) twice")
+        }
+        let addresses = boundAddresses
         for (index, (name, address)) in addresses.enumerated() where address.port != 0 {
             for (other, otherAddress) in addresses.dropFirst(index + 1)
             where address == otherAddress {
@@ -89,12 +103,10 @@ extension Configuration {
 
     /// Protected mode: reachable from other machines only with a secret.
     private func checkProtection() throws(ConfigurationError) {
-        let ports = [
-            ("listen", listen, "password", password),
-            ("peer-listen", peerListen, "cluster-secret", clusterSecret),
-            ("admin-listen", adminListen, "password", password),
-        ]
-        for (name, address, needed, secret) in ports where !address.isLoopback && !secret.isSet {
+        for (name, address) in boundAddresses where !address.isLoopback {
+            let (needed, secret) =
+                name == "peer-listen" ? ("cluster-secret", clusterSecret) : ("password", password)
+            guard !secret.isSet else { continue }
             throw .conflict(
                 name: needed,
                 reason:

@@ -8,7 +8,8 @@ public import Platform
 /// its manual are in the table, `Setting.all`, and nowhere else.
 public struct Configuration: Sendable, Equatable {
     // Addresses.
-    public internal(set) var listen = SocketAddress(host: "", port: 0)
+    public internal(set) var listeners: [ListenAddress] = []
+    public internal(set) var unixSocketPermissions = 0
     public internal(set) var peerListen = SocketAddress(host: "", port: 0)
     public internal(set) var adminListen = SocketAddress(host: "", port: 0)
     public internal(set) var advertise: SocketAddress?
@@ -17,7 +18,9 @@ public struct Configuration: Sendable, Equatable {
 
     // Security.
     public internal(set) var password = Secret("")
+    var passwordFile = ""
     public internal(set) var clusterSecret = Secret("")
+    var clusterSecretFile = ""
     public internal(set) var isProtected = false
     public internal(set) var allowsFlush = false
 
@@ -82,8 +85,12 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var slowlogThresholdUs = 0
     public internal(set) var slowlogEntriesMax = 0
 
-    /// Whether something in it is nobody else's business.
-    public var hasSecrets: Bool { password.isSet || clusterSecret.isSet }
+    /// The first TCP address of `listeners`.
+    public var listen: SocketAddress {
+        listeners.lazy.compactMap(\.tcp).first ?? SocketAddress(host: "", port: 0)
+    }
+
+    static let defaults = Configuration()
 
     /// Every setting at its default.
     public init() {
@@ -134,6 +141,18 @@ extension Configuration {
         return MemorySplit(
             objectCache: objectCache, memtables: memtables,
             blockCache: memoryBytes - objectCache - memtables - trees, trees: trees)
+    }
+
+    /// A warning if the caches and the program itself need more than `bytes` of memory.
+    ///
+    /// - Parameter limit: what sets the bound, such as "the cgroup's limit".
+    public func memoryWarning(within bytes: Int, of limit: String) -> String? {
+        let programBytes = 64 << 20
+        guard memoryBytes + programBytes > bytes else { return nil }
+        let size = ByteSize(0...Int.max)
+        return "'memory' is \(size.format(memoryBytes)); with \(size.format(programBytes)) for the "
+            + "program that exceeds \(limit) of \(size.format(bytes - bytes % (1 << 20))), so the kernel may "
+            + "kill the node: lower 'memory', and leave room for 'client-memory' too"
     }
 
     /// The number of shards on a machine of `cores` cores.

@@ -1,3 +1,5 @@
+internal import Platform
+
 /// Why a configuration was refused: always something that an admin can put right.
 public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
     case unknown(name: String, suggestion: String?)
@@ -7,6 +9,8 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
     case needsRestart(name: String)
     /// A name that only mirrors other settings, for tools made for Redis.
     case readOnly(name: String)
+    /// A directive of redis.conf that maps to no setting.
+    case redisOnly(name: String, advice: String)
     case repeated(name: String)
     /// Two values that cannot go together, or a set-up that would not be safe.
     case conflict(name: String, reason: String)
@@ -19,13 +23,17 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
     /// One of the above at a line of a file or an argument of the command line.
     indirect case at(place: String, ConfigurationError)
 
-    /// One line that says what is wrong, and where.
+    /// One line that says what is wrong, and where. It quotes nothing that may be a secret.
     public var description: String {
         switch self {
         case .unknown(let name, let suggestion):
-            "unknown setting '\(name)'" + (suggestion.map { " (did you mean '\($0)'?)" } ?? "")
+            "unknown setting" + (suggestion != nil || Self.isLikeName(name) ? " '\(name)'" : "")
+                + (suggestion.map { " (did you mean '\($0)'?)" } ?? "")
         case .invalidValue(let name, let rule, let text):
-            "'\(name)' must be \(rule)" + (text.map { $0.isEmpty ? "" : ", not '\($0)'" } ?? "")
+            "'\(name)' must be \(rule)"
+                + (text.map { $0.isEmpty ? "" : ", not '\(Secrets.redacted($0))'" } ?? "")
+        case .redisOnly(let name, let advice):
+            "'\(name)' is a Redis setting that Martlet does not have: \(advice)"
         case .needsRestart(let name): "'\(name)' cannot be changed while the server runs"
         case .readOnly(let name):
             "'\(name)' is there for tools made for Redis and cannot be changed"
@@ -37,11 +45,18 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
         }
     }
 
+    /// Words in one case, joined by dashes or underscores.
+    private static func isLikeName(_ text: String) -> Bool {
+        text.allSatisfy { $0.isASCII && ($0.isLetter || "-_".contains($0)) }
+            && (text == text.lowercased() || text == text.uppercased())
+    }
+
     /// The setting that is at fault, where there is one.
     public var name: String? {
         switch self {
         case .unknown(let name, _), .invalidValue(let name, _, _), .needsRestart(let name),
-            .readOnly(let name), .repeated(let name), .conflict(let name, _):
+            .readOnly(let name), .redisOnly(let name, _), .repeated(let name),
+            .conflict(let name, _):
             name
         case .malformed, .file, .noFile: nil
         case .at(_, let error): error.name

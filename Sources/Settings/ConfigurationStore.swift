@@ -18,6 +18,10 @@ public final class ConfigurationStore: Sendable {
     /// The file that was given at the start, and that CONFIG REWRITE writes.
     public let path: String?
 
+    /// What was accepted at the start but may not be what the operator meant; one line each.
+    public let warnings: [String]
+
+    private let externals: [ConfigurationSources.External]
     private let state: Mutex<State>
     /// Held from a change until every observer has heard of it, so that they hear of changes in the
     /// order in which these were made.
@@ -28,7 +32,14 @@ public final class ConfigurationStore: Sendable {
 
     public init(_ configuration: Configuration, path: String? = nil) {
         self.path = path
-        self.state = Mutex(State(configuration: configuration))
+        (warnings, externals) = ([], [])
+        state = Mutex(State(configuration: configuration))
+    }
+
+    init(_ sources: ConfigurationSources, path: String?) {
+        self.path = path
+        (warnings, externals) = (sources.warnings, sources.externals)
+        state = Mutex(State(configuration: sources.configuration))
     }
 
     public var current: Configuration { state.withLock { $0.configuration } }
@@ -126,21 +137,44 @@ public final class ConfigurationStore: Sendable {
 
     /// CONFIG REWRITE: makes the file say what the server does. The file is replaced as a whole, so
     /// a crash leaves the old one or the new one.
-    public func rewrite() throws(ConfigurationError) {
+    ///
+    /// Values from the environment are left out unless CONFIG SET has changed them. Secrets from
+    /// the environment or from other files are always left out.
+    ///
+    /// - Returns: a warning for each change that a restart will undo all the same.
+    @discardableResult
+    public func rewrite() throws(ConfigurationError) -> [String] {
         guard let path else { throw .noFile }
-        let outcome = file.withLock { _ -> Result<Void, ConfigurationError> in
+        let outcome = file.withLock { _ -> Result<[String], ConfigurationError> in
             do throws(ConfigurationError) {
-                let contents = try FileAccess.read(path)
-                let file = try ConfigurationFile(path: path, contents: contents)
-                let configuration = current
-                try FileAccess.replace(
-                    path, with: Array(file.rewritten(with: configuration).utf8),
-                    isSecret: configuration.hasSecrets)
-                return .success(())
+                return .success(try rewrite(path, with: current))
             } catch {
                 return .failure(error)
             }
         }
-        try outcome.get()
+        return try outcome.get()
+    }
+
+    private func rewrite(
+        _ path: String, with configuration: Configuration
+    ) throws(ConfigurationError) -> [String] {
+        var skipped: [String] = []
+        var warnings: [String] = []
+        for external in externals {
+            let texts = try Setting.find(external.name).texts(in: configuration)
+            let isChanged = !texts.isIdentical(to: external.texts)
+            if external.isSecret || !isChanged { skipped.append(external.name) }
+            guard isChanged else { continue }
+            warnings.append(
+                "the next start takes '\(external.name)' from \(external.origin): change it there")
+        }
+        let contents = Array(
+            try ConfigurationFile(path: path).rewritten(with: configuration, skipping: skipped).utf8
+        )
+        let hasSecret = try ConfigurationFile(path: path, contents: contents).lines.contains {
+            Setting.named($0.words.first ?? "")?.isSecret == true && $0.words.last != ""
+        }
+        try FileAccess.replace(path, with: contents, isSecret: hasSecret)
+        return warnings
     }
 }

@@ -5,9 +5,38 @@ internal import Platform
 enum FileAccess {
     static func read(_ path: String) throws(ConfigurationError) -> [UInt8] {
         do throws(PlatformError) {
-            return try FileSystem.read(path)
+            return try FileSystem.read(path, bytesMax: TextFile.bytesMax)
         } catch {
             throw .file(error.description)
+        }
+    }
+
+    /// The absolute path without symbolic links; nil if there is no such file.
+    static func canonical(_ path: String) -> String? {
+        guard let resolved = unsafe realpath(path, nil) else { return nil }
+        defer { unsafe free(resolved) }
+        return unsafe String(cString: resolved)
+    }
+
+    /// The paths that match a shell pattern, sorted. A directory that cannot be read is an error,
+    /// because it may hold the password.
+    ///
+    /// - Parameter directory: empty, or ending in a slash; it is not a pattern.
+    static func paths(
+        matching pattern: String, in directory: String
+    ) throws(ConfigurationError) -> [String] {
+        let escaped = directory.map { "*?[\\".contains($0) ? "\\\($0)" : "\($0)" }.joined()
+        var found = unsafe glob_t()
+        defer { unsafe globfree(&found) }
+        let status = unsafe glob(
+            escaped + pattern, 0, { _, error in error == ENOENT || error == ENOTDIR ? 0 : 1 },
+            &found)
+        guard status == 0 || status == GLOB_NOMATCH else {
+            throw .file("\(directory + pattern): cannot list the directory")
+        }
+        let count = unsafe Int(found.gl_pathc)
+        return (0..<count).compactMap { index in
+            unsafe found.gl_pathv[index].map { unsafe String(cString: $0) }
         }
     }
 
@@ -20,9 +49,7 @@ enum FileAccess {
     ) throws(ConfigurationError) {
         var status = stat()
         guard unsafe stat(path, &status) == 0 else { throw failure(path) }
-        guard let resolved = unsafe realpath(path, nil) else { throw failure(path) }
-        let target = unsafe String(cString: resolved)
-        unsafe free(resolved)
+        guard let target = canonical(path) else { throw failure(path) }
 
         var template = Array("\(target).XXXXXX".utf8CString)
         let descriptor = unsafe template.withUnsafeMutableBufferPointer { buffer in

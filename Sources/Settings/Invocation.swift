@@ -1,4 +1,5 @@
-internal import Essentials
+internal import MartletBuild
+internal import Platform
 
 /// What `martlet` was asked to do: `martlet [FILE] [--NAME VALUE]…`.
 public enum Invocation: Sendable {
@@ -9,12 +10,12 @@ public enum Invocation: Sendable {
 
     /// Reads the arguments, without the program's name, and the file that they mention.
     ///
-    /// What is on the command line goes over what is in the file, wherever the file is mentioned.
+    /// The command line overrides the environment, which overrides the file.
     public static func parse(
-        _ arguments: [String]
+        _ arguments: [String], environment: [String: String] = [:]
     ) throws(ConfigurationError) -> Invocation {
         var path: String?
-        var flags: [(setting: Setting, texts: [String])] = []
+        var flags: [Assignment] = []
         if let place = arguments.firstIndex(where: { $0.unicodeScalars.contains("\u{FFFD}") }) {
             // This is what bytes have become that are no text: a password would be another.
             throw .at(
@@ -26,68 +27,55 @@ public enum Invocation: Sendable {
             index += 1
             switch argument {
             case "--help", "-h": return .show(Manual.help)
-            case "--version", "-v": return .show("martlet \(Release.version)\n")
+            case "--version", "-v": return .show(Build.versionLine(of: "martlet"))
             case "--print-config": return .show(Manual.file)
             default: break
             }
             guard argument.hasPrefix("--") else {
-                guard !argument.hasPrefix("-"), path == nil else {
-                    throw .malformed("unexpected argument '\(argument)' (see martlet --help)")
+                // It may be the rest of a secret that the shell has split, or `password=…`.
+                let isAfterSecret = flags.contains { $0.setting.isSecret }
+                let shown = isAfterSecret ? "\(index)" : "'\(Secrets.redacted(argument))'"
+                let isQuotable = shown == "'\(argument)'"
+                guard !argument.hasPrefix("-"), path == nil,
+                    isQuotable || FileSystem.exists(argument)
+                else {
+                    let hint = path == nil && !argument.hasPrefix("-") ? ": no such file" : ""
+                    throw .malformed("unexpected argument \(shown)\(hint) (see martlet --help)")
                 }
                 path = argument
                 continue
             }
             do throws(ConfigurationError) {
-                try readFlag(argument, arguments, &index, into: &flags)
+                if let flag = try readFlag(argument, arguments, &index) { flags.append(flag) }
             } catch {
                 throw .at(place: "command line", error)
             }
         }
-        return .serve(try load(path, flags))
+        let sources = try ConfigurationSources(path: path, environment: environment, flags: flags)
+        return .serve(ConfigurationStore(sources, path: path))
     }
 
     /// Reads `--NAME VALUE` or `--NAME=VALUE`.
     private static func readFlag(
-        _ argument: String, _ arguments: [String], _ index: inout Int,
-        into flags: inout [(setting: Setting, texts: [String])]
-    ) throws(ConfigurationError) {
+        _ argument: String, _ arguments: [String], _ index: inout Int
+    ) throws(ConfigurationError) -> Assignment? {
         let parts = argument.dropFirst(2).split(
             separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-        let setting = try Setting.find(String(parts[0]))
-        let text: String
-        if parts.count == 2 {
-            text = String(parts[1])
-        } else {
-            guard index < arguments.count, !arguments[index].hasPrefix("--") else {
-                throw .malformed("'--\(setting.name)' needs a value: \(setting.placeholder)")
-            }
-            text = arguments[index]
+        let name = String(parts[0])
+        if let first = name.split(separator: " ").first, first != name,
+            Setting.isKnownName(String(first))
+        {
+            throw .malformed("'--\(first)' and its value must be two arguments, or joined by '='")
+        }
+        guard name != "include" else { throw .malformed("'include' works only in a file") }
+        var texts = parts.dropFirst().map(String.init)
+        if texts.isEmpty, index < arguments.count, !arguments[index].hasPrefix("--") {
+            texts = [arguments[index]]
             index += 1
         }
-        if let place = flags.firstIndex(where: { $0.setting.name == setting.name }) {
-            guard setting.isRepeatable else { throw .repeated(name: setting.name) }
-            flags[place].texts.append(text)
-        } else {
-            flags.append((setting, [text]))
-        }
-    }
-
-    private static func load(
-        _ path: String?, _ flags: [(setting: Setting, texts: [String])]
-    ) throws(ConfigurationError) -> ConfigurationStore {
-        var configuration = Configuration()
-        if let path {
-            let contents = try FileAccess.read(path)
-            try ConfigurationFile(path: path, contents: contents).apply(to: &configuration)
-        }
-        for (setting, texts) in flags {
-            do throws(ConfigurationError) {
-                try setting.set(texts, in: &configuration)
-            } catch {
-                throw .at(place: "command line", error)
-            }
-        }
-        try configuration.check()
-        return ConfigurationStore(configuration, path: path)
+        let flag = try Assignment(name, texts, from: .commandLine, at: "command line")
+        guard let flag, texts.isEmpty else { return flag }
+        let placeholder = flag.directive == nil ? ": \(flag.setting.placeholder)" : ""
+        throw .malformed("'--\(flag.name)' needs a value\(placeholder)")
     }
 }

@@ -7,8 +7,9 @@ enum Manual {
             Usage: martlet [FILE] [--NAME VALUE]...
 
             Runs one node of a Martlet cluster. FILE has one setting a line, `name value`, with the
-            same names; the command line goes over the file. Bytes take kb, mb, gb and tb; times
-            take ms, s, m and h.
+            same names. Each is also an environment variable, such as MARTLET_DATA_DIR. Flags override
+            the environment, which overrides the file. Bytes take units such as mb, MiB and Gi; times
+            take ms, s, m, h and d.
 
               martlet                                      a cluster of one, on 127.0.0.1:7379
               martlet martlet.conf --log-level debug
@@ -16,7 +17,7 @@ enum Manual {
                       --admin-listen 127.0.0.1:7391 --join 127.0.0.1:7380
 
               --help, -h                        Print this.
-              --version, -v                     Print the version.
+              --version, -v                     Print the version and the commit.
               --print-config                    Print a configuration file that explains everything.
 
             """
@@ -46,11 +47,15 @@ enum Manual {
             #
             #     martlet martlet.conf [--NAME VALUE]...
             #
-            # Flags have the same names and go over the file. Bytes take units: 1k is 1000 and 1kb
-            # is 1024, likewise m and mb, g and gb, t and tb, in any case. Times take ms, s, m and
-            # h. Values with spaces stand in "double" or 'single' quotes. What can be changed while the
-            # server runs can be with CONFIG SET or `martletctl config set`; CONFIG REWRITE then
-            # writes it into the file.
+            # `name=value` works too, and `include PATH` reads other files in its place. Each setting is
+            # also an environment variable, such as MARTLET_DATA_DIR, and a flag. Flags override the
+            # environment, which overrides this file; only MARTLET_PASSWORD and MARTLET_ZONE yield to
+            # a value that is set here.
+            #
+            # Bytes take units, in any case: 1k is 1000; 1kb, 1Ki and 1KiB are 1024; likewise m, g and
+            # t. Times take ms, s, m, h and d. Both take fractions, such as 1.5gb. Values with spaces
+            # stand in "double" or 'single' quotes. What can be changed while the server runs can be
+            # with CONFIG SET or `martletctl config set`; CONFIG REWRITE then writes it into the file.
             #
             # Made by `martlet --print-config` from the table in the source: change it there.
 
@@ -83,7 +88,7 @@ enum Manual {
         // Nothing to show for what is empty by default: a line to copy stays a comment.
         let isEmpty = setting.defaultText.isEmpty
         let value = isEmpty ? setting.placeholder : setting.defaultText
-        return out + (isEmpty ? "# " : "") + ConfigurationFile.format(setting.name, [value]) + "\n"
+        return out + (isEmpty ? "# " : "") + ConfigurationLine.format(setting.name, [value]) + "\n"
     }
 
     private static func wrapped(_ text: String, width: Int) -> [String] {

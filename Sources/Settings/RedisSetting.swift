@@ -12,7 +12,9 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "appendfsync") { $0.walSync == .always ? "always" : "everysec" },
         RedisSetting(name: "appendonly") { _ in "yes" },
         RedisSetting(name: "auto-aof-rewrite-percentage") { _ in "0" },
-        RedisSetting(name: "bind") { $0.listen.host },
+        RedisSetting(name: "bind") {
+            $0.listeners.compactMap(\.tcp?.host).joined(separator: " ")
+        },
         RedisSetting(name: "busy-reply-threshold") { _ in "5000" },
         RedisSetting(name: "client-output-buffer-limit") {
             "normal \($0.clientOutputBytesMax) 0 0 slave 0 0 0 pubsub 0 0 0"
@@ -52,7 +54,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "set-max-listpack-entries") { _ in "128" },
         RedisSetting(name: "set-max-listpack-value") { _ in "64" },
         RedisSetting(name: "stop-writes-on-bgsave-error") { _ in "yes" },
-        RedisSetting(name: "unixsocket") { _ in "" },
+        RedisSetting(name: "unixsocket") { $0.listeners.compactMap(\.path).first ?? "" },
         RedisSetting(name: "zset-max-listpack-entries") { _ in "128" },
         RedisSetting(name: "zset-max-listpack-value") { _ in "64" },
         RedisSetting(name: "zset-max-ziplist-entries") { _ in "128" },

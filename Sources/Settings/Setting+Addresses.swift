@@ -1,12 +1,19 @@
 extension Setting {
     static let addresses: [Setting] = [
         Setting(
-            .addresses, "listen", \.listen, Address(allowsPortZero: true),
+            .addresses, "listen", repeatable: \.listeners, ListenAddressType(),
             default: "127.0.0.1:7379",
             "where clients connect",
             """
-            They speak the Redis protocol. Port 0 takes any free port. An address beyond this
-            machine needs a 'password' (see 'protected-mode').
+            They speak the Redis protocol. At least one address must be TCP. Port 0 takes any free
+            port. [::] accepts IPv4 too, unless the port is also bound for IPv4. An address beyond
+            this machine needs a 'password' (see 'protected-mode').
+            """),
+        Setting(
+            .addresses, "unixsocketperm", \.unixSocketPermissions, Permissions(), default: "700",
+            "the permissions of the Unix sockets in 'listen'",
+            """
+            A client needs write permission: 770 admits the server's group, 777 every user.
             """),
         Setting(
             .addresses, "peer-listen", \.peerListen, Address(allowsPortZero: true),
@@ -28,9 +35,10 @@ extension Setting {
             Automatic(Address(), word: ""), default: "",
             "the address that clients are told, if not 'listen'",
             """
-            CLUSTER SLOTS and its relatives answer with it. Needed where the bound address is of no
-            use to others: behind address translation, in a container, or when 'listen' is 0.0.0.0.
-            A wrong one sends cluster-aware clients astray; plain clients never see it.
+            CLUSTER SLOTS and its relatives answer with it. The default is the first address of
+            'listen' that is not loopback; for 0.0.0.0 or [::] it has the host of the peer address.
+            Set it behind address translation, or where clients and peers use different networks. A
+            wrong one sends cluster-aware clients astray; plain clients never see it.
             """),
         Setting(
             .addresses, "peer-advertise", \.peerAdvertise,
@@ -45,7 +53,9 @@ extension Setting {
             Automatic(Address(), word: ""), default: "",
             "the admin address that the status shows, if not 'admin-listen'",
             """
-            Every node's status lists the admin addresses of all members.
+            Every node's status lists the admin addresses of all members, and martletctl dials them
+            for backups and autoscaling. For 0.0.0.0 or [::] the default has the host of the peer
+            address.
             """),
     ]
 }

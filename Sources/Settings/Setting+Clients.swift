@@ -26,14 +26,16 @@ extension Setting {
             the connection. A change counts for connections made after it.
             """),
         Setting(
-            .clients, "value-max", \.valueBytesMax, ByteSize(1 << 10...128 << 20), default: "16mb",
+            .clients, "value-max", \.valueBytesMax,
+            ByteSize(1 << 10...128 << 20, toleratedMax: 512 << 20), default: "16mb",
             isChangeable: true, agreement: .same,
             "the largest value",
             """
             Larger ones are refused. A value is written, sent to replicas and read as a whole, so
             large ones make everybody on the same shard wait: some 10 ms for 16mb. What healing
             moves is never refused for its size, and concurrent values of one key travel together:
-            so none may be larger than a part of what a connection between nodes carries.
+            so none may be larger than a part of what a connection between nodes carries. With a
+            value of up to 512mb the node starts, warns, and uses 128mb.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

@@ -14,10 +14,10 @@ extension Setting {
             .cluster, "found", \.isFounding, Flag(), default: "no",
             "make a cluster of one, whatever speaks against it",
             """
-            A node without 'join' makes a cluster of one when 'data-dir' does not exist yet. It does
-            not in a directory that exists and is empty, whose content may have been lost, and stops
-            serving when members of another cluster know its address as one of theirs. With yes it
-            does, and serves: for one start, not for the configuration file, where it would found a
+            A node without 'join' founds a cluster of one when 'data-dir' is missing or empty. It
+            refuses if the directory has the remains of a database, and stops serving when members
+            of another cluster know its address as one of theirs. With yes it founds one and serves
+            regardless. Use it for one start, not in the configuration file, where it would found a
             second cluster once the directory is lost. It also confirms that a restored directory
             that names no other member is the whole cluster, which then purges tombstones again.
             """),
@@ -76,7 +76,8 @@ extension Setting {
             Each shard is one thread with its own partitions and its own part of the object cache.
             auto = max(1, cores / 2), at most 16: the other cores are for fsync, compaction and the
             kernel's network stack. More shards than cores only take turns; fewer leave cores idle.
-            Never more than 'partitions'.
+            The cores are those that the affinity mask and the cgroup's quota allow. Never more than
+            'partitions'.
             """),
         Setting(
             .cluster, "rebalance", \.rebalance, Choice(), default: "auto", isChangeable: true,
@@ -89,7 +90,8 @@ extension Setting {
             that holds no data needs no plan.
             """),
         Setting(
-            .cluster, "rebalance-settle-ms", \.rebalanceSettleMs, Count(0...3_600_000),
+            .cluster, "rebalance-settle-ms", \.rebalanceSettleMs,
+            TimeSpan(.milliseconds, 0...3_600_000),
             default: "3000", isChangeable: true, agreement: .same,
             "how long a plan waits for further changes",
             """
@@ -98,7 +100,8 @@ extension Setting {
             is moved twice.
             """),
         Setting(
-            .cluster, "probe-period-ms", \.probePeriodMs, Count(200...10_000), default: "500",
+            .cluster, "probe-period-ms", \.probePeriodMs,
+            TimeSpan(.milliseconds, 200...10_000), default: "500",
             agreement: .same,
             "how often this node looks whether another member is there",
             """

@@ -6,17 +6,32 @@ extension Setting {
             "what clients must give with AUTH, and admins over HTTP",
             """
             HELLO takes it, too; over HTTP it goes into `Authorization: Bearer PASSWORD` or into a
-            browser's dialog, with any user name. Without one, nobody is asked. Write it into this
-            file rather than on the command line, where every user of the machine can read it, and
-            let nobody else read the file. Redis' name for it, 'requirepass', is understood as well.
+            browser's dialog, with any user name. Without one, nobody is asked. Prefer
+            'password-file' or this file to the command line, where every user of the machine can
+            read it. Redis' name for it, 'requirepass', is understood as well.
             """),
         Setting(
-            .security, "cluster-secret", \.clusterSecret, Password(), default: "",
+            .security, "password-file", \.passwordFile, Text(range: 0...4000, placeholder: "FILE"),
+            default: "",
+            "a file whose first line is the password",
+            """
+            For mounted secrets, instead of 'password'. It is read once, at the start, and must not
+            be empty. CONFIG REWRITE never copies the password into the configuration file.
+            """),
+        Setting(
+            .security, "cluster-secret", \.clusterSecret, SharedKey(), default: "",
             agreement: .same,
             "what the nodes of a cluster prove to one another",
             """
             Two nodes talk only when each has proved that it knows the secret, which is never sent.
             Without one, any program that reaches 'peer-listen' can read and write all data.
+            """),
+        Setting(
+            .security, "cluster-secret-file", \.clusterSecretFile,
+            Text(range: 0...4000, placeholder: "FILE"), default: "",
+            "a file whose first line is the cluster secret",
+            """
+            Instead of 'cluster-secret'; it works like 'password-file'.
             """),
         Setting(
             .security, "protected-mode", \.isProtected, Flag(), default: "yes",

@@ -26,7 +26,8 @@ extension Setting {
             the trees that replicas compare, and for the rest a cache of blocks of the table files
             with their indexes and filters. Connections come on top ('client-memory'), and some
             64mb for the program. Too low, and reads go to disk and compaction works more; too
-            high, and the kernel ends the process.
+            high, and the kernel ends the process. The node warns at the start if this and 64mb
+            exceed the memory of its cgroup or machine.
             """),
         Setting(
             .storage, "memory-object-cache-percent", \.objectCachePercent, Count(5...80),

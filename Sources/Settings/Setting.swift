@@ -49,6 +49,8 @@ public struct Setting: Sendable {
 
     /// Takes over the values, or returns the one that breaks the rule.
     private let assign: @Sendable ([String], inout Configuration) -> String?
+    /// Takes over a value that breaks the rule but may start a node, and returns a warning.
+    private let tolerate: @Sendable (String, inout Configuration) -> String?
     private let render: @Sendable (Configuration) -> [String]
 
     /// A setting with one value.
@@ -73,18 +75,26 @@ public struct Setting: Sendable {
         self.manual = manual
         self.assign = { texts, configuration in
             let text = texts.joined(separator: " ")
-            guard texts.count == 1, let value = type.parse(text) else { return text }
+            guard texts.count == 1 || type.hasUnits, let value = type.parse(text) else {
+                return text
+            }
             configuration[keyPath: field] = value
             return nil
+        }
+        self.tolerate = { text, configuration in
+            guard let (value, warning) = type.tolerate(text) else { return nil }
+            configuration[keyPath: field] = value
+            return "'\(name)' \(warning)"
         }
         self.render = { [type.format($0[keyPath: field])] }
     }
 
-    /// A setting that may be given any number of times; without any it is empty.
+    /// A list: it may be given any number of times, and commas or spaces separate its values.
     init<Value: Sendable>(
         _ section: Section, _ name: String,
         repeatable field: any WritableKeyPath<Configuration, [Value]> & Sendable,
-        _ type: some SettingType<Value>, agreement: Agreement = .own,
+        _ type: some SettingType<Value>, default defaultText: String = "",
+        agreement: Agreement = .own,
         _ summary: String, _ manual: String
     ) {
         self.section = section
@@ -92,7 +102,7 @@ public struct Setting: Sendable {
         self.aliases = []
         self.placeholder = type.placeholder
         self.rule = type.rule
-        self.defaultText = ""
+        self.defaultText = defaultText
         self.isChangeable = false
         self.agreement = agreement
         self.isSecret = false
@@ -101,13 +111,14 @@ public struct Setting: Sendable {
         self.manual = manual
         self.assign = { texts, configuration in
             var values: [Value] = []
-            for text in texts where !text.isEmpty {
-                guard let value = type.parse(text) else { return text }
+            for word in texts.flatMap({ $0.split { $0 == "," || $0.isWhitespace } }) {
+                guard let value = type.parse(String(word)) else { return String(word) }
                 values.append(value)
             }
             configuration[keyPath: field] = values
             return nil
         }
+        self.tolerate = { _, _ in nil }
         self.render = { $0[keyPath: field].map(type.format) }
     }
 
@@ -117,6 +128,22 @@ public struct Setting: Sendable {
     ) throws(ConfigurationError) {
         guard let refused = assign(texts, &configuration) else { return }
         throw .invalidValue(name: name, rule: rule, text: isSecret ? nil : refused)
+    }
+
+    /// Like `set`, but also takes values with which an earlier release started, and then returns a
+    /// warning.
+    func setAtStart(
+        _ texts: [String], in configuration: inout Configuration
+    ) throws(ConfigurationError) -> String? {
+        do throws(ConfigurationError) {
+            try set(texts, in: &configuration)
+            return nil
+        } catch {
+            guard texts.count == 1, let warning = tolerate(texts[0], &configuration) else {
+                throw error
+            }
+            return warning
+        }
     }
 
     func reset(in configuration: inout Configuration) {

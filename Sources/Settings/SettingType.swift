@@ -15,6 +15,47 @@ protocol SettingType<Value>: Sendable {
 
     func parse(_ text: String) -> Value?
     func format(_ value: Value) -> String
+
+    /// Whether a value may be two words: a number and its unit.
+    var hasUnits: Bool { get }
+
+    /// For a text that `parse` refuses but that must not stop a start: the value to use, and a
+    /// warning that goes on after the setting's name.
+    func tolerate(_ text: String) -> (value: Value, warning: String)?
+}
+
+extension SettingType {
+    var hasUnits: Bool { false }
+
+    func tolerate(_ text: String) -> (value: Value, warning: String)? { nil }
+}
+
+/// A decimal number and the unit after it, in lower case: `1.5 GiB`.
+private struct Quantity {
+    /// The number is `digits / scale`.
+    private let digits: Int
+    private let scale: Int128
+    let unit: String
+
+    init?(_ text: String) {
+        let text = text.trimmingPrefix("+")
+        let number = text.prefix { $0.isASCII && $0.isNumber || $0 == "." }
+        let parts = number.split(separator: ".", omittingEmptySubsequences: false)
+        let fraction = parts.count == 2 ? parts[1] : ""
+        guard parts.count <= 2, fraction.count <= 18, let digits = Int(parts[0] + fraction) else {
+            return nil
+        }
+        self.digits = digits
+        scale = fraction.reduce(1) { scale, _ in scale * 10 }
+        unit = text.dropFirst(number.count).trimmingPrefix(" ").lowercased()
+    }
+
+    /// The number times `factor`, rounded down; nil if that overflows.
+    func times(_ factor: Int) -> (value: Int, isExact: Bool)? {
+        let (value, rest) = (Int128(digits) * Int128(factor)).quotientAndRemainder(
+            dividingBy: scale)
+        return Int(exactly: value).map { ($0, rest == 0) }
+    }
 }
 
 /// `yes` or `no`.
@@ -79,29 +120,42 @@ struct PowerOfTwo: SettingType {
     func format(_ value: Int) -> String { String(value) }
 }
 
-/// A number of bytes; the units are Redis': `1k` is 1000 and `1kb` is 1024, in any case.
+/// A number of bytes. As in Redis, `1k` is 1000 and `1kb` is 1024; `1Ki` and `1KiB` are 1024 too.
+/// Case does not matter.
 struct ByteSize: SettingType {
     let range: ClosedRange<Int>
+    /// Values above the range and up to this one are lowered to the range at the start.
+    private let toleratedMax: Int
 
-    init(_ range: ClosedRange<Int>) { self.range = range }
+    init(_ range: ClosedRange<Int>, toleratedMax: Int = 0) {
+        self.range = range
+        self.toleratedMax = toleratedMax
+    }
 
     let placeholder = "BYTES"
+    let hasUnits = true
     var rule: String { "\(format(range.lowerBound)) to \(format(range.upperBound))" }
 
     private static let units: [(suffix: String, bytes: Int)] = [
         ("tb", 1 << 40), ("gb", 1 << 30), ("mb", 1 << 20), ("kb", 1 << 10),
+        ("tib", 1 << 40), ("gib", 1 << 30), ("mib", 1 << 20), ("kib", 1 << 10),
+        ("ti", 1 << 40), ("gi", 1 << 30), ("mi", 1 << 20), ("ki", 1 << 10),
         ("t", 1_000_000_000_000), ("g", 1_000_000_000), ("m", 1_000_000), ("k", 1000),
         ("b", 1), ("", 1),
     ]
 
     func parse(_ text: String) -> Int? {
-        let text = text.lowercased()
-        for unit in Self.units where text.hasSuffix(unit.suffix) {
-            guard let number = Int(text.dropLast(unit.suffix.count)) else { return nil }
-            let (bytes, overflow) = number.multipliedReportingOverflow(by: unit.bytes)
-            return !overflow && range.contains(bytes) ? bytes : nil
-        }
-        return nil
+        guard let quantity = Quantity(text),
+            let unit = Self.units.first(where: { $0.suffix == quantity.unit }),
+            let (bytes, isExact) = quantity.times(unit.bytes), isExact || unit.bytes > 1
+        else { return nil }
+        return range.contains(bytes) ? bytes : nil
+    }
+
+    func tolerate(_ text: String) -> (value: Int, warning: String)? {
+        let limit = range.upperBound
+        guard let bytes = ByteSize(0...toleratedMax).parse(text), bytes > limit else { return nil }
+        return (limit, "is \(format(bytes)), but the limit in effect is \(format(limit))")
     }
 
     func format(_ value: Int) -> String {
@@ -112,7 +166,7 @@ struct ByteSize: SettingType {
     }
 }
 
-/// A stretch of time in whole `unit`s; `ms`, `s`, `m` and `h` may follow the number.
+/// A stretch of time in whole `unit`s; `ms`, `s`, `m`, `h` and `d` may follow the number.
 struct TimeSpan: SettingType {
     enum Unit: Int { case milliseconds = 1, seconds = 1000 }
 
@@ -124,6 +178,7 @@ struct TimeSpan: SettingType {
         self.range = range
     }
 
+    let hasUnits = true
     var placeholder: String { unit == .milliseconds ? "MS" : "SECONDS" }
     var rule: String {
         let name = unit == .milliseconds ? "ms" : "seconds"
@@ -131,20 +186,20 @@ struct TimeSpan: SettingType {
     }
 
     func parse(_ text: String) -> Int? {
-        let text = text.lowercased()
-        let digits = text.prefix { $0.isASCII && $0.isNumber }
-        guard let number = Int(digits) else { return nil }
+        guard let quantity = Quantity(text) else { return nil }
         let factor: Int
-        switch text.dropFirst(digits.count) {
+        switch quantity.unit {
         case "": factor = unit.rawValue
         case "ms": factor = 1
-        case "s": factor = 1000
-        case "m": factor = 60_000
+        case "s", "sec": factor = 1000
+        case "m", "min": factor = 60_000
         case "h": factor = 3_600_000
+        case "d": factor = 86_400_000
         default: return nil
         }
-        let (milliseconds, overflow) = number.multipliedReportingOverflow(by: factor)
-        guard !overflow, milliseconds % unit.rawValue == 0 else { return nil }
+        guard let (milliseconds, isExact) = quantity.times(factor), isExact,
+            milliseconds % unit.rawValue == 0
+        else { return nil }
         let value = milliseconds / unit.rawValue
         return range.contains(value) ? value : nil
     }
@@ -236,6 +291,25 @@ struct Password: SettingType {
             bytes.allSatisfy { $0 >= 0x20 && $0 != 0x7F } && bytes.first != 0x20
             && bytes.last != 0x20
         return isCarried && bytes.count <= bytesMax ? Secret(text) : nil
+    }
+
+    func tolerate(_ text: String) -> (value: Secret, warning: String)? {
+        guard text.utf8.count <= bytesMax else { return nil }
+        return (Secret(text), "should be \(rule): martletctl may be unable to log in")
+    }
+
+    func format(_ value: Secret) -> String { value.revealed }
+}
+
+/// A key for HMAC. It is never sent, so it may be any text.
+struct SharedKey: SettingType {
+    private let bytesMax = 512
+
+    let placeholder = "SECRET"
+    var rule: String { "at most \(bytesMax) bytes" }
+
+    func parse(_ text: String) -> Secret? {
+        text.utf8.count <= bytesMax && !text.utf8.contains(0) ? Secret(text) : nil
     }
 
     func format(_ value: Secret) -> String { value.revealed }

@@ -174,10 +174,20 @@ extension ClusterScenarios.DirectoryScenarios {
             try founder.stop()
         }
         #expect(try cluster[1].call("GET", "key") == .bulk("1"))
-        // A directory that is there, and empty, founds nothing either.
+        // Nor does it serve from an empty volume.
         try FileManager.default.removeItem(atPath: founder.dataDirectory)
         try FileManager.default.createDirectory(
             atPath: founder.dataDirectory, withIntermediateDirectories: true)
+        try founder.start()
+        try wait(for: "the founding to be given up") {
+            try founder.call("SET", "key", "2").text?.hasPrefix("CLUSTERDOWN") == true
+        }
+        founder.kill()
+        // With the remains of a database it does not start.
+        for name in try FileManager.default.contentsOfDirectory(atPath: founder.dataDirectory)
+        where name != "IDENTITY" {
+            try FileManager.default.removeItem(atPath: founder.dataDirectory + "/" + name)
+        }
         try founder.launch()
         #expect(try founder.process?.wait() == .exited(1))
         #expect(founder.log.contains("holds nothing of a cluster"))

@@ -166,7 +166,9 @@ extension ClusterScenarios.StartScenarios {
     }
 
     /// What was in it may be lost, and a cluster may be somewhere.
-    @Test func `the first of a list makes no cluster in a directory that was there`() throws {
+    @Test func `the first of a list founds nothing on an empty volume while another is down`()
+        throws
+    {
         let first = try Server("first")
         let second = try Server("second")
         first.seeds = [first.peerAddress, second.peerAddress]

@@ -103,11 +103,26 @@ import Testing
         #expect(own.host == "192.168.7.7")
         #expect(own.port == 7379)
         #expect(own.peerPort == 7380)
-        // Of another one it knows no better.
+        // Another one is at the host of its peer address.
         let other = view(topology, own: 2, host: "192.168.7.8").nodes[0]
-        #expect(["0.0.0.0", "::"].contains(other.host))
+        #expect(other.host == "10.0.0.1")
         // One that listens somewhere says that.
         #expect(view(topology, own: 2, host: "192.168.7.8").nodes[1].host == "10.0.0.2")
+    }
+
+    @Test func `members that share a machine are where the client has reached it`() throws {
+        let first = description(1, client: "0.0.0.0:7379", peer: "127.0.0.1:7380")
+        #expect(view(try topology(2, first: first), own: 2, host: "::1").nodes[0].host == "::1")
+    }
+
+    @Test func `a derived address is not forced on the clients of a single node`() throws {
+        for (members, host) in [(UInt64(1), "192.168.7.7"), (2, "10.0.0.1")] {
+            let view = ClusterView(
+                try topology(members), own: NodeNumber(rawValue: 1), ownHost: "192.168.7.7",
+                prefersOwnHost: true
+            ) { _ in true }
+            #expect(view.nodes[0].host == host)
+        }
     }
 
     @Test func `a node that is down has no slots, and is no master`() throws {

@@ -7,7 +7,8 @@ import Testing
 @Suite struct ConfigurationFileTests {
     private func parse(_ text: String) throws(ConfigurationError) -> Configuration {
         var configuration = Configuration()
-        try ConfigurationFile(path: "x.conf", contents: Array(text.utf8)).apply(to: &configuration)
+        try ConfigurationFile(path: "x.conf", contents: Array(text.utf8)).expanded().assignments
+            .apply(to: &configuration)
         return configuration
     }
 
@@ -76,7 +77,8 @@ import Testing
         ),
         (
             "appendonly no",
-            "x.conf:1: 'appendonly' is there for tools made for Redis and cannot be changed"
+            "x.conf:1: 'appendonly' is a Redis setting that Martlet does not have: every write is "
+                + "logged in 'data-dir'; see 'wal-sync' and 'martletctl backup'"
         ),
         ("a\0b c", "x.conf: not a text in UTF-8"),
     ])
@@ -106,12 +108,12 @@ import Testing
             """
         var configuration = try parse(text)
         let file = try ConfigurationFile(path: "x.conf", contents: Array(text.utf8))
-        #expect(file.rewritten(with: configuration) == text)
+        #expect(try file.rewritten(with: configuration) == text)
 
         try Setting.find("w").set(["2"], in: &configuration)
         try Setting.find("zone").set(["rack \"7\""], in: &configuration)
         try Setting.find("password").set(["p w"], in: &configuration)
-        let rewritten = file.rewritten(with: configuration)
+        let rewritten = try file.rewritten(with: configuration)
         #expect(
             rewritten == """
                 # My node.
@@ -135,15 +137,15 @@ import Testing
         try Setting.find("maxclients").set(["7"], in: &configuration)
         let once = try ConfigurationFile(path: "x", contents: []).rewritten(with: configuration)
         let file = try ConfigurationFile(path: "x", contents: Array(once.utf8))
-        #expect(file.rewritten(with: configuration) == once)
+        #expect(try file.rewritten(with: configuration) == once)
         try Setting.find("timeout").set(["9"], in: &configuration)
-        let twice = file.rewritten(with: configuration)
+        let twice = try file.rewritten(with: configuration)
         #expect(twice == once + "timeout 9\n")
     }
 
     @Test(arguments: ["", " ", "#x", "a#b", "\"", "'", "\\", "a\tb", "\u{1}", "é 🐦", "x\n y"])
     func `any text survives quoting`(text: String) throws {
-        let line = try ConfigurationFile.parse(ConfigurationFile.format("zone", [text]))
+        let line = try ConfigurationLine(ConfigurationLine.format("zone", [text]))
         #expect(line.words == ["zone", text])
     }
 
@@ -179,7 +181,7 @@ import Testing
             taken += 1
             for old in ["", "\(name) x # old\n"] where old.isEmpty || !setting.isRepeatable {
                 let file = try ConfigurationFile(path: "x", contents: Array(old.utf8))
-                let rewritten = file.rewritten(with: configuration)
+                let rewritten = try file.rewritten(with: configuration)
                 let again = try parse(rewritten)
                 let read: [[UInt8]] = setting.texts(in: again).map { Array($0.utf8) }
                 let set: [[UInt8]] = setting.texts(in: configuration).map { Array($0.utf8) }

@@ -47,7 +47,7 @@ import Testing
     @Test func `the printed file is a configuration file with the defaults`() throws {
         let file = try ConfigurationFile(path: "x.conf", contents: Array(Manual.file.utf8))
         var configuration = Configuration()
-        try file.apply(to: &configuration)
+        try file.expanded().assignments.apply(to: &configuration)
         #expect(configuration == Configuration())
     }
 

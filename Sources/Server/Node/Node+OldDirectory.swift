@@ -77,7 +77,7 @@ extension Node {
         guard past.isUnverified || !isListed else { return nil }
         let joining = Joining(.look, configuration, seeds, at: sockets.peers, description, log)
         let mustFind = past.isUnverified && !isListed
-        let told = mustFind ? try joining.run(mayFound: false) : try joining.askOnce()
+        let told = mustFind ? try joining.run(founding: .never) : try joining.askOnce()
         if let told, told.clusterID == stored.clusterID { return told }
         guard !isListed else { return nil }
         let places = configuration.join.map(\.description).joined(separator: ", ")

@@ -2,6 +2,7 @@ internal import Consensus
 internal import Engine
 internal import Essentials
 internal import Logging
+internal import MartletBuild
 internal import Membership
 internal import Placement
 internal import Platform
@@ -10,13 +11,6 @@ internal import Storage
 
 // What has to be in order before anything is served: addresses, data directory, cluster. Each
 // failure is one line for the operator.
-
-/// The ports of a node, bound before anything else, so that one in use is told at once.
-struct NodeSockets {
-    let clients: ListeningSocket
-    let peers: ListeningSocket
-    let admin: ListeningSocket
-}
 
 extension Node {
     static func logStart(_ configuration: Configuration, _ log: Log) {
@@ -32,38 +26,19 @@ extension Node {
                 "wal_sync": shown("wal-sync"),
                 "memory": shown("memory"), "zone": .text(configuration.zone),
                 "shards": .integer(configuration.shardCount(cores: cores)),
+                "cpus": .integer(cores), "commit": .text(Build.commit),
             ])
     }
 
-    /// Passwords that every user of the machine can read are none.
-    static func warnOfPublicSecrets(_ store: ConfigurationStore, _ log: Log) {
-        guard let path = store.path, store.current.hasSecrets, FileSystem.isPublic(path) else {
-            return
-        }
-        log.warn(
-            "every user of this machine can read the passwords in the configuration file",
-            ["path": .text(path)])
-    }
-
-    static func bind(_ configuration: Configuration) throws(StartFailure) -> NodeSockets {
-        func listen(
-            _ address: SocketAddress, _ setting: String
-        ) throws(StartFailure) -> ListeningSocket {
-            do {
-                return try ListeningSocket(address)
-            } catch {
-                throw StartFailure("cannot listen at '\(setting)': \(error)")
+    static func warnOfSettings(_ store: ConfigurationStore, _ log: Log) {
+        let configuration = store.current
+        let memory =
+            ControlGroup.own.memoryBytesMax.flatMap {
+                configuration.memoryWarning(within: $0, of: "the cgroup's limit")
             }
-        }
-        let sockets = NodeSockets(
-            clients: try listen(configuration.listen, "listen"),
-            peers: try listen(configuration.peerListen, "peer-listen"),
-            admin: try listen(configuration.adminListen, "admin-listen"))
-        // There are many ways to write it, names included: what was bound tells.
-        if sockets.peers.address.isWildcard, configuration.peerAdvertise == nil {
-            throw StartFailure(configuration.undialledPeers.description)
-        }
-        return sockets
+            ?? configuration.memoryWarning(
+                within: HostFacts.memoryBytes, of: "the machine's memory")
+        for warning in store.warnings + [memory].compactMap(\.self) { log.warn(warning, [:]) }
     }
 
     static func openStorage(
@@ -105,11 +80,7 @@ extension Node {
         _ configuration: Configuration, _ sockets: NodeSockets, id: UniqueID
     ) -> MemberDescription {
         MemberDescription(
-            id: id,
-            addresses: MemberAddresses(
-                peer: (configuration.peerAdvertise ?? sockets.peers.address).description,
-                client: (configuration.advertise ?? sockets.clients.address).description,
-                admin: (configuration.adminAdvertise ?? sockets.admin.address).description),
+            id: id, addresses: sockets.advertised,
             zone: configuration.zone, weight: configuration.weight)
     }
 
@@ -122,19 +93,21 @@ extension Node {
         }
         if let defect = description.defect { throw StartFailure(defect) }
         try refuseOrphanedData(facts, configuration)
-        try refuseFounding(facts, configuration)
         let seeds = try JoinList(configuration, sockets)
         var joined: Topology?
         if !seeds.isFounder {
-            let mayFound = try mayFound(facts)
+            // A directory that existed may be a volume whose content was lost.
+            let rule: Joining.FoundingRule =
+                !seeds.isFirst ? .never : try mayFound(facts) ? .ifNoMemberRuns : .ifAllAreNew
             joined = try Joining(.join, configuration, seeds, at: sockets.peers, description, log)
-                .run(mayFound: seeds.isFirst && mayFound)
+                .run(founding: rule)
         }
         let topology: Topology
         let consensus: RaftStored
         if let joined {
             (topology, consensus) = (joined, .empty)
         } else {
+            try permitFounding(facts)
             topology = try founded(by: description, configuration, facts)
             consensus = RaftStored(
                 agreedOn: topology, voters: topology.members.map(\.number))
@@ -218,30 +191,17 @@ extension Node {
                 + "the node an empty data-dir")
     }
 
-    /// Absence of state is not "new": what was in the directory may be lost.
-    static func refuseEmptyDirectory(_ configuration: Configuration) throws(StartFailure) {
+    /// An empty directory is a fresh volume, but one with RocksDB's identity file and no database
+    /// has lost its data.
+    static func refuseRemains(_ configuration: Configuration) throws(StartFailure) {
         let path = configuration.dataDirectory
-        guard configuration.join.isEmpty, !configuration.isFounding, FileSystem.exists(path),
-            !RocksDBStorage.isThere(in: path), FileSystem.isDirectory(path)
+        guard configuration.join.isEmpty, !configuration.isFounding,
+            FileSystem.exists(path + "/IDENTITY"), !RocksDBStorage.isThere(in: path)
         else { return }
-        throw foundingRefusal(path)
-    }
-
-    private static func foundingRefusal(_ path: String) -> StartFailure {
-        StartFailure(
-            "\(path): exists, and holds nothing of a cluster: if its content was lost, start the "
-                + "node with 'join' and a member's address; to make a new cluster, remove the "
-                + "directory, or start once with 'found yes'")
-    }
-
-    /// The same, of a directory in which an earlier start got no further.
-    private static func refuseFounding(
-        _ facts: NodeFacts, _ configuration: Configuration
-    ) throws(StartFailure) {
-        guard configuration.join.isEmpty, !configuration.isFounding, try !mayFound(facts) else {
-            return
-        }
-        throw foundingRefusal(configuration.dataDirectory)
+        throw StartFailure(
+            "\(path): has the remains of a database, but holds nothing of a cluster: if its content "
+                + "was lost, start the node with 'join' and 'recover yes'; to found a new cluster, "
+                + "empty the directory, or start once with 'found yes'")
     }
 
     private static func mayFound(_ facts: NodeFacts) throws(StartFailure) -> Bool {

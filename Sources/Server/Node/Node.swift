@@ -38,8 +38,8 @@ public final class Node {
     ) throws(StartFailure) -> Node {
         let startedNs = SystemClock.monotonicNs()
         let descriptors = Descriptors(store.current, log)
-        warnOfPublicSecrets(store, log)
-        let sockets = try bind(store.current)
+        warnOfSettings(store, log)
+        let sockets = try NodeSockets(store.current, log)
         let admin = try AdminPort(on: sockets.admin, store, log)
         do throws(StartFailure) {
             return try Node(store, log, descriptors, sockets, admin, startedNs: startedNs)
@@ -62,9 +62,10 @@ public final class Node {
             admin.note(.restoring)
         }
         let isFirstStart = !FileSystem.exists(configuration.dataDirectory)
-        try Self.refuseEmptyDirectory(configuration)
+        try Self.refuseRemains(configuration)
         storage = try Self.openStorage(configuration, filesMax: descriptors.tableFilesMax, log)
         Self.logStart(configuration, log)
+        KnownHosts.keep(in: configuration.dataDirectory, for: .shared, log)
         facts = NodeFacts(storage: storage)
         try Self.recover(storage, configuration, sockets, log)
         if isFirstStart { try Self.permitFounding(facts) }
@@ -269,9 +270,11 @@ public final class Node {
             // What a client is answered goes by the members' time.
             services.clock.awaitSettled()
             let services = services
-            try accept(sockets.clients) { accepted in
-                guard let seat = services.seat(for: accepted) else { return nil }
-                return { $0.clients.sessions.accept(accepted, seat, desk: $0.clients) }
+            for socket in sockets.clients {
+                try accept(socket) { accepted in
+                    guard let seat = services.seat(for: accepted) else { return nil }
+                    return { $0.clients.sessions.accept(accepted, seat, desk: $0.clients) }
+                }
             }
             services.reachability.beginTakingClients()
         } catch {
@@ -329,6 +332,7 @@ public final class Node {
 
     private func announce() {
         let ms = (SystemClock.monotonicNs() - startedNs) / 1_000_000
+        let clients = sockets.clients.map(\.address).map { $0.port == 0 ? $0.host : "\($0)" }
         log.info(
             "serving",
             [
@@ -336,12 +340,12 @@ public final class Node {
                 "cluster": .describing(topology.clusterID),
                 "epoch": .integer(Int(topology.epoch)),
                 "members": .integer(topology.members.count),
-                "clients": .describing(sockets.clients.address),
+                "clients": .text(clients.joined(separator: ",")),
                 "peers": .describing(sockets.peers.address),
                 "admin": .describing(sockets.admin.address), "started_in_ms": .integer(Int(ms)),
             ])
         StandardOutput.write(
-            "martlet \(Release.version) serves clients at \(sockets.clients.address), peers at "
+            "martlet \(Release.version) serves clients at \(sockets.clientAddress), peers at "
                 + "\(sockets.peers.address), admins at \(sockets.admin.address) "
                 + "(node \(services.nodeID), \(topology.members.count) "
                 + "member\(topology.members.count == 1 ? "" : "s"), started in \(ms) ms)\n")
@@ -371,6 +375,7 @@ public final class Node {
         for listener in listeners {
             services.hosts[0].loop.perform { listener.value.close() }
         }
+        for socket in sockets.clients { socket.removeFile() }
         var horizonMs: UInt64 = 0
         for host in services.hosts {
             let (reachedMs, ownMs): (UInt64, UInt64) = host.loop.perform {

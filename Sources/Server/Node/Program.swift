@@ -8,7 +8,7 @@ public enum Program {
     /// Runs and ends the process: 0 after an orderly end, 1 when something is in the way.
     public static func run(_ arguments: [String]) -> Never {
         do {
-            switch try Invocation.parse(arguments) {
+            switch try Invocation.parse(arguments, environment: ProgramEnvironment.all) {
             case .show(let text): StandardOutput.write(text)
             case .serve(let store):
                 let configuration = store.current

@@ -23,9 +23,10 @@ final class JoinClient: StreamHandler {
         case told(Topology)
         /// The cluster has decided against it; trying again changes nothing by itself.
         case refused(String)
-        /// The machine is there, and no member of a cluster: nothing listens, or a node that looks
-        /// for one, too.
-        case alone(String)
+        /// The node there has no cluster, and looks for one too.
+        case new
+        /// The machine is there, but nothing listens.
+        case down(String)
         /// Nobody answered, or not in a way that helps: another seed may, or the same one later.
         case failed(String)
         /// The member that was probed for runs already, at this address.
@@ -62,7 +63,7 @@ final class JoinClient: StreamHandler {
     /// Asks the node at `address` and waits for its answer.
     static func ask(
         _ address: SocketAddress, to wish: Wish, as description: MemberDescription,
-        secret: [UInt8], loop: EventLoop
+        secret: [UInt8], loop: EventLoop, lookupMsMax: UInt64? = nil
     ) -> Outcome {
         let answer = Mutex<Outcome?>(nil)
         let signal = Semaphore()
@@ -72,15 +73,16 @@ final class JoinClient: StreamHandler {
                 box.value.withLock { $0 = outcome }
                 signal.signal()
             }
-            client.start(address, loop)
+            client.start(address, loop, lookupMsMax: lookupMsMax)
         }
         signal.wait()
         return box.value.withLock { $0 } ?? .failed("no answer")
     }
 
-    private func start(_ address: SocketAddress, _ loop: EventLoop) {
+    private func start(_ address: SocketAddress, _ loop: EventLoop, lookupMsMax: UInt64?) {
         let timeoutMs = if case .probe = wish { Self.probeTimeoutMs } else { Self.timeoutMs }
-        stream = TCPStream.connect(loop: loop, to: address, timeoutMs: timeoutMs, handler: self)
+        stream = TCPStream.connect(
+            loop: loop, to: address, timeoutMs: timeoutMs, lookupMsMax: lookupMsMax, handler: self)
         timer = Timer(loop: loop) { [self] in
             finish(.failed("no answer in time (is this its 'peer-listen'?)"))
         }
@@ -142,7 +144,7 @@ final class JoinClient: StreamHandler {
     }
 
     func streamClosed(_ stream: TCPStream, error: PlatformError?) {
-        if case .connectionRefused = error { return finish(.alone(error?.description ?? "")) }
+        if case .connectionRefused = error { return finish(.down(error?.description ?? "")) }
         finish(.failed(error?.description ?? "the connection was closed"))
     }
 
@@ -158,7 +160,7 @@ final class JoinClient: StreamHandler {
     private func greet(_ payload: [UInt8], _ stream: TCPStream) {
         if case .probe = wish { return finish(outcome(ofProbe: payload)) }
         switch try? PeerHandshake.decode(payload) {
-        case .reject(JoiningPort.refusal): finish(.alone(JoiningPort.refusal))
+        case .reject(JoiningPort.refusal): finish(.new)
         case .reject(let reason): finish(.refused(reason))
         case .welcome(let welcome):
             func code(_ role: PeerHandshake.Role) -> [UInt8] {

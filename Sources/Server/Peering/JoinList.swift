@@ -6,6 +6,9 @@ internal import Settings
 ///
 /// All nodes may have the same list, so it may name the node itself, which is left out.
 struct JoinList {
+    /// Longer than the resolver's retry after one lost packet.
+    private static let lookupMsMax: UInt64 = 6000
+
     /// Whom to ask, in their order.
     let members: [SocketAddress]
     /// Whether the list names this node, too.
@@ -19,13 +22,17 @@ struct JoinList {
     init(_ configuration: Configuration, _ sockets: NodeSockets) throws(StartFailure) {
         var members: [SocketAddress] = []
         var isFirst = false
+        // Starts all lookups, so that their waits overlap.
+        for address in configuration.join where !address.isNumeric {
+            _ = NameResolver.shared.addresses(of: address.host, withinMs: 0)
+        }
         for address in configuration.join {
             if Self.isOwn(address, configuration, sockets) {
                 isFirst = isFirst || members.isEmpty
                 continue
             }
-            for (name, socket) in [("listen", sockets.clients), ("admin-listen", sockets.admin)]
-            where Self.leads(address, to: socket) {
+            let others = sockets.clients.map { ("listen", $0) } + [("admin-listen", sockets.admin)]
+            for (name, socket) in others where Self.leads(address, to: socket, configuration) {
                 throw StartFailure(
                     "'join' names \(address), which is this node's own '\(name)': name the "
                         + "'peer-listen' of a member")
@@ -46,17 +53,26 @@ struct JoinList {
     static func isOwn(
         _ address: SocketAddress, _ configuration: Configuration, _ sockets: NodeSockets
     ) -> Bool {
-        address == configuration.peerAdvertise || leads(address, to: sockets.peers)
+        address == configuration.peerAdvertise || leads(address, to: sockets.peers, configuration)
     }
 
-    /// Names are resolved.
-    private static func leads(_ address: SocketAddress, to socket: ListeningSocket) -> Bool {
+    /// Names are resolved. The wait for DNS is skipped when the list has this node's advertised
+    /// address, since the other entries then stand for other nodes.
+    private static func leads(
+        _ address: SocketAddress, to socket: ListeningSocket, _ configuration: Configuration
+    ) -> Bool {
         let bound = socket.address
         guard address.port == bound.port else { return false }
         // The system may have another one of this machine's first.
         if address.host == "localhost", bound.isLoopback { return true }
+        let limitMs =
+            configuration.join.contains { $0 == configuration.peerAdvertise } ? 0 : lookupMsMax
+        let hosts =
+            address.isNumeric
+            ? [address.host] : NameResolver.shared.addresses(of: address.host, withinMs: limitMs)
+        guard let host = hosts.first else { return false }
         // Only addresses of this machine can be listened at.
-        let probe = SocketAddress(host: address.host, port: 0)
+        let probe = SocketAddress(host: host, port: 0)
         guard let own = try? ListeningSocket(probe).address else { return false }
         guard bound.isWildcard else { return own.host == bound.host }
         // A machine that stands by for another may listen at addresses that are not its own yet.

@@ -6,10 +6,21 @@ internal import Settings
 
 /// The way of a new node into a cluster: asks the seeds in turn until one answers.
 struct Joining {
+    /// When a node stops asking, and founds the cluster itself.
+    enum FoundingRule {
+        case never
+        /// Every seed refuses the connection, or answers that it has no cluster.
+        case ifNoMemberRuns
+        /// Every seed answers that it has no cluster. One that is down may be a member.
+        case ifAllAreNew
+    }
+
     /// Seeds may start at the same time as this node; after so long without an answer from any of
     /// them the operator should know.
     private static let patienceNs: UInt64 = 60_000_000_000
     private static let pauseMs: UInt32 = 250
+    /// A seed whose name takes longer to resolve is asked in a later round.
+    private static let lookupMsMax: UInt64 = 1000
 
     private let wish: JoinClient.Wish
     private let configuration: Configuration
@@ -57,26 +68,30 @@ struct Joining {
 
     /// Blocks until the cluster has decided. Returns nil when none of the others has one, and this
     /// node may make it.
-    func run(mayFound: Bool) throws(StartFailure) -> Topology? {
+    func run(founding rule: FoundingRule) throws(StartFailure) -> Topology? {
         let loop = try open()
         defer { loop.stop() }
         let deadlineNs = SystemClock.monotonicNs() + Self.patienceNs
         var reasons: [SocketAddress: String] = [:]
         var lastReason = ""
         while SystemClock.monotonicNs() < deadlineNs {
-            var isAlone = true
+            var mayFound = rule != .never
             for seed in seeds.members {
                 let reason: String
                 let outcome = JoinClient.ask(
-                    seed, to: wish, as: description, secret: secret, loop: loop)
+                    seed, to: wish, as: description, secret: secret, loop: loop,
+                    lookupMsMax: Self.lookupMsMax)
                 switch outcome {
                 case .told(let topology): return topology
                 case .refused(let reason):
                     throw StartFailure("cannot join the cluster at \(seed): \(reason)")
-                case .alone(let words): reason = words
+                case .new: reason = JoiningPort.refusal
+                case .down(let words):
+                    reason = words
+                    if rule == .ifAllAreNew { mayFound = false }
                 case .failed(let words), .copy(let words):
                     reason = words
-                    isAlone = false
+                    mayFound = false
                 }
                 lastReason = reason
                 if reasons.updateValue(reason, forKey: seed) != reason {
@@ -85,13 +100,14 @@ struct Joining {
                         ["address": .describing(seed), "reason": .text(reason)])
                 }
             }
-            if mayFound, isAlone { return nil }
+            if mayFound { return nil }
             Pause.milliseconds(Self.pauseMs)
         }
         let places = seeds.members.map(\.description).joined(separator: ", ")
         let hint =
             seeds.hasOwn
-            ? "; if there is no cluster yet, start one of its nodes once with 'found yes'" : ""
+            ? "; if there is no cluster yet, start all of its nodes together, or one of them once "
+                + "with 'found yes'" : ""
         throw StartFailure("cannot join the cluster at \(places): \(lastReason)\(hint)")
     }
 }

@@ -29,6 +29,9 @@ final class PeerLink: StreamHandler {
     private static let pauseMsMin: UInt64 = 50
     private static let pauseMsMax: UInt64 = 1000
     private static let connectTimeoutMs: UInt64 = 3000
+    /// How long a DNS lookup may hold up a try at the member's own address, and at another one.
+    private static let lookupMsMax: UInt64 = 1000
+    private static let roamingLookupMsMax: UInt64 = 100
     /// From connecting to the end of the handshake, and between a request and a sign of life: a
     /// process that stands still, or a machine that is gone, closes no connection.
     private static let silentSecondsMax = 5
@@ -160,7 +163,9 @@ final class PeerLink: StreamHandler {
         }
         state = .connecting
         stream = TCPStream.connect(
-            loop: host.loop, to: target, timeoutMs: Self.connectTimeoutMs, handler: self)
+            loop: host.loop, to: target, timeoutMs: Self.connectTimeoutMs,
+            lookupMsMax: place == address ? Self.lookupMsMax : Self.roamingLookupMsMax,
+            handler: self)
     }
 
     // MARK: StreamHandler
@@ -328,6 +333,11 @@ final class PeerLink: StreamHandler {
         services.log.debug(
             "connected to a member",
             ["node": .integer(Int(node.rawValue)), "address": .text(place)])
+        if let failure = stream.lookupFailure, host.index == 0, purpose == .requests {
+            services.log.warn(
+                "connected to a member at its last known address",
+                ["node": .integer(Int(node.rawValue)), "reason": .describing(failure)])
+        }
         switch purpose {
         case .requests:
             host.linkOpened(to: node)

@@ -1,5 +1,6 @@
 internal import Engine
 internal import Essentials
+internal import MartletBuild
 internal import Membership
 internal import Placement
 internal import Platform
@@ -14,6 +15,7 @@ extension InfoReport {
         return [
             ("redis_version", Release.redisVersion),
             ("martlet_version", Release.version),
+            ("martlet_commit", Build.commit),
             ("redis_mode", configuration.isClusterMode ? "cluster" : "standalone"),
             ("os", HostFacts.kernel),
             ("arch_bits", "\(UInt.bitWidth)"),

@@ -2,6 +2,7 @@ internal import Admin
 internal import Engine
 internal import Essentials
 internal import Logging
+internal import MartletBuild
 internal import Membership
 internal import Placement
 internal import Platform
@@ -42,8 +43,9 @@ struct NodeMetrics {
         let uptimeNs = nowNs - services.startedAt.monotonicNs
         return [
             Metric(
-                "martlet_build_info", .gauge, "Always 1; the version is in the label.",
-                [MetricSample(1, ["version": Release.version])]),
+                "martlet_build_info", .gauge,
+                "Always 1; the labels give the version and the commit.",
+                [MetricSample(1, ["version": Release.version, "commit": Build.commit])]),
             .gauge(
                 "martlet_ready", "1 when the node serves requests, 0 when not.",
                 services.unreadiness == nil ? 1 : 0),
@@ -67,8 +69,9 @@ struct NodeMetrics {
                     MetricSample(system, ["mode": "system"]),
                 ]),
             .gauge(
-                "martlet_processors", "Processors of the machine: what that time is a part of.",
-                Double(HostFacts.processorCount)),
+                "martlet_processors",
+                "CPUs that the process may use, given its affinity mask and cgroup quota.",
+                HostFacts.processors),
         ]
     }
 

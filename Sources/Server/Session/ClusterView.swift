@@ -33,22 +33,25 @@ struct ClusterView {
     let nodes: [ShownMember]
     private(set) var ranges: [Range]
 
-    /// - Parameter ownHost: where this node was reached, for when it listens everywhere and says
-    ///   nowhere.
+    /// - Parameters:
+    ///   - ownHost: where the client has reached this node.
+    ///   - prefersOwnHost: whether this node listens on a wildcard without `advertise`. As long as
+    ///     it is the only member, each client is then given the host that it has used.
     init(
-        _ topology: Topology, own: NodeNumber, ownHost: String,
+        _ topology: Topology, own: NodeNumber, ownHost: String, prefersOwnHost: Bool = false,
         isReachable: (NodeNumber) -> Bool
     ) {
         epoch = topology.epoch
         nodes = topology.members.map { member in
             let isOwn = member.number == own
-            let address = SocketAddress(member.clientAddress)
-            let host = address?.host ?? ""
-            let isAnywhere = host.isEmpty || host == "0.0.0.0" || host == "::"
+            let peer = SocketAddress(member.peerAddress)
+            let address = SocketAddress(member.clientAddress)?
+                .dialable(peer: isOwn ? nil : peer, reachedAt: ownHost)
+            let usesOwnHost = prefersOwnHost && topology.members.count == 1
             return ShownMember(
                 number: member.number, id: Self.clientID(of: member.id),
-                host: isOwn && isAnywhere ? ownHost : host, port: address?.port ?? 0,
-                peerPort: SocketAddress(member.peerAddress)?.port ?? 0, isOwn: isOwn,
+                host: usesOwnHost ? ownHost : address?.host ?? ownHost, port: address?.port ?? 0,
+                peerPort: peer?.port ?? 0, isOwn: isOwn,
                 isReachable: isOwn || isReachable(member.number))
         }
         ranges = Self.ranges(topology, nodes)

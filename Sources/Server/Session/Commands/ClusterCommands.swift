@@ -3,6 +3,7 @@ internal import Engine
 internal import Essentials
 internal import HashSlots
 internal import Placement
+internal import Platform
 internal import RESP
 internal import Settings
 
@@ -57,10 +58,16 @@ struct ClusterCommands: CommandHandler {
     }
 
     private var view: ClusterView {
-        let colon = info.localAddress.lastIndex(of: ":") ?? info.localAddress.endIndex
+        // The client of a Unix socket, which has port 0, is on this machine.
+        let local = SocketAddress(info.localAddress).flatMap { $0.port == 0 ? nil : $0.host }
+        let configuration = desk.configuration
+        let isDerived =
+            configuration.advertise == nil
+            && configuration.listeners.compactMap(\.tcp).first { !$0.isLoopback }?.isWildcard
+                == true
         let view = ClusterView(
             desk.node.addresses.current(desk.host.topology), own: desk.host.number,
-            ownHost: String(info.localAddress[..<colon]),
+            ownHost: local ?? "127.0.0.1", prefersOwnHost: isDerived,
             isReachable: { desk.host.canReach($0) })
         return desk.configuration.isClusterMode ? view.ofMasters : view
     }

@@ -53,7 +53,7 @@ struct ConfigurationCommands: CommandHandler {
         case .unknown(let name, _):
             return "ERR Unknown option or number of arguments for CONFIG SET - '\(name)'"
         case .repeated: reason = "duplicate parameter"
-        case .needsRestart, .readOnly: reason = "can't set immutable config"
+        case .needsRestart, .readOnly, .redisOnly: reason = "can't set immutable config"
         case .invalidValue, .conflict, .malformed, .file, .noFile, .at: reason = error.description
         }
         let name = error.name ?? ""
@@ -66,9 +66,10 @@ struct ConfigurationCommands: CommandHandler {
         guard store.path != nil else {
             return answer(.error("ERR The server is running without a config file"))
         }
+        let log = desk.node.log
         answerFromWorker {
             do throws(ConfigurationError) {
-                try store.rewrite()
+                for warning in try store.rewrite() { log.warn(warning, [:]) }
                 return .ok
             } catch {
                 return .error("ERR Rewriting config file: \(error)")
