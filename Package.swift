@@ -102,7 +102,8 @@ let package = Package(
         // The plugin records the commit.
         library("MartletBuild", ["Essentials"]).using(plugin: "MartletCommitPlugin"),
         .plugin(
-            name: "MartletCommitPlugin", capability: .buildTool(), exclude: ["record-commit.sh"]),
+            name: "MartletCommitPlugin", capability: .buildTool(),
+            path: "tools/MartletCommitPlugin", exclude: ["record-commit.sh"]),
         // Layer 1: pure.
         library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),

@@ -3,7 +3,7 @@ import Testing
 
 /// The script that records the commit for `--version`.
 @Suite struct CommitTests {
-    private static let script = "Plugins/MartletCommitPlugin/record-commit.sh"
+    private static let script = "tools/MartletCommitPlugin/record-commit.sh"
 
     @Test(.enabled(if: FileManager.default.isExecutableFile(atPath: "/usr/bin/git")))
     func `the commit is right in clones, archives and plain copies`() throws {
@@ -16,7 +16,7 @@ import Testing
                 sh "$1/\(Self.script)" "$1" out
                 grep -qF "\\"$2\\"" out/Commit.swift || { echo "$1: not $2"; cat out/*; exit 1; }
             }
-            mkdir -p a/Plugins/MartletCommitPlugin a/vendored b
+            mkdir -p a/tools/MartletCommitPlugin a/vendored b
             cp "$0/\(Self.script)" a/\(Self.script)
             cp "$0/.gitattributes" a
             expect a unknown
@@ -28,7 +28,7 @@ import Testing
             [ "$(date -r out/Commit.swift +%Y)" = 2001 ]
             git clone -q a clone && expect clone "$commit"
             $git archive HEAD | tar -xC b && expect b "$commit"
-            cp -r a/Plugins a/vendored && expect a/vendored unknown
+            cp -r a/tools a/vendored && expect a/vendored unknown
             echo >>a/.gitattributes && expect a "$commit-dirty"
             MARTLET_COMMIT=given expect a given
             MARTLET_COMMIT='"' expect a unknown

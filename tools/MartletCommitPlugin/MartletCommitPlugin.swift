@@ -7,7 +7,7 @@ import PackagePlugin
 @main struct MartletCommitPlugin: BuildToolPlugin {
     func createBuildCommands(context: PluginContext, target: any Target) -> [Command] {
         let root = context.package.directoryURL
-        let script = root.appending(path: "Plugins/MartletCommitPlugin/record-commit.sh")
+        let script = root.appending(path: "tools/MartletCommitPlugin/record-commit.sh")
         let output = context.pluginWorkDirectoryURL.appending(path: "Generated")
         let environment = ProcessInfo.processInfo.environment.filter {
             ["PATH", "HOME", "MARTLET_COMMIT"].contains($0.key)
