@@ -135,18 +135,23 @@ enum ProxySocket {
             let digits = String(port, radix: 16, uppercase: true)
             return "0100007F:" + String(repeating: "0", count: 4 - digits.count) + digits
         }
-        for line in sockets.split(separator: "\n").dropFirst() {
-            let fields = line.split(separator: " ")
-            guard fields.count > 9, fields[1] == name(local), fields[2] == name(remote)
-            else { continue }
-            return String(fields[9])
+        // Thousands of closed sockets may be listed, and all traffic waits meanwhile: splitting
+        // the whole table in unoptimised code would take seconds.
+        let line = unsafe (sockets + [0]).withUnsafeBytes { table -> String? in
+            let text = unsafe table.assumingMemoryBound(to: CChar.self)
+            guard let start = text.baseAddress,
+                let found = unsafe strstr(start, "\(name(local)) \(name(remote)) ")
+            else { return nil }
+            let bytes = unsafe UnsafeRawBufferPointer(
+                start: found, count: Int(strcspn(found, "\n")))
+            return unsafe String(decoding: bytes, as: UTF8.self)
         }
-        return nil
+        return line?.split(separator: " ").dropFirst(8).first.map(String.init)
     }
 
     /// The table of sockets. The kernel hands it out a page at a time, and as a file of no size, so
     /// that what reads whole files may stop early.
-    private static var sockets: String {
+    private static var sockets: [UInt8] {
         let descriptor = unsafe open("/proc/self/net/tcp", O_RDONLY | O_CLOEXEC)
         defer { close(descriptor) }
         var table: [UInt8] = []
@@ -155,7 +160,7 @@ enum ProxySocket {
                 let count = unsafe read(descriptor, $0.baseAddress, $0.count)
                 return unsafe Array($0[..<max(0, count)])
             }
-            if page.isEmpty { return String(decoding: table, as: UTF8.self) }
+            if page.isEmpty { return table }
             table += page
         }
     }
