@@ -72,6 +72,11 @@ extension Raft {
         self.doubt = doubt
     }
 
+    /// These nodes may know what this one has forgotten, although its log does not name them.
+    public mutating func consult(_ others: [NodeNumber]) {
+        for other in others { doubt?.note(candidate: other) }
+    }
+
     // MARK: The node in doubt
 
     /// Asks again from time to time: voters come and go.

@@ -1,3 +1,4 @@
+import Consensus
 import Essentials
 import Membership
 import Objects
@@ -224,6 +225,22 @@ import Testing
         cluster.wait(ms: 20_000)
         #expect((values(cluster)[2] == 0) == (bug == .none))
         #expect(bug != .none || cluster[3].disk.gaps.isEmpty)
+    }
+
+    @Test func `a founder whose log was salvaged waits for the members that it forgot`() throws {
+        let cluster = try makeCluster(nodes: 1, .none)
+        var salvaged = cluster[1].disk.facts.consensus
+        try growToThree(cluster)
+        for node in 1...3 { cluster.stop(node) }
+        salvaged.doubt()
+        cluster[1].disk.facts.consensus = salvaged
+        cluster.start(1)
+        cluster.wait(ms: 15_000)
+        #expect(cluster.governance.status(of: 1)?.isLeader == false)
+        for node in 2...3 { cluster.start(node) }
+        try wait(cluster) {
+            cluster.governance.status(of: 1).map { $0.isSure && $0.voters.count == 3 } ?? false
+        }
     }
 
     @Test func `the last copy is read before the other replicas drop theirs`() throws {

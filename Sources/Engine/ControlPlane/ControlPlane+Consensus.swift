@@ -121,9 +121,13 @@ extension ControlPlane {
         }
     }
 
-    /// Who has left answers nobody, and nobody listens to it.
+    /// Decides whose answers a node in doubt waits for: not those of members that have left.
     mutating func excuseDeparted() {
         guard !raft.isSure, let topology = member.topology else { return }
+        // A salvage keeps only the log's snapshot, which may be from before the others joined.
+        if raft.electorate.voters == [raft.node], raft.last.index < topology.epoch {
+            raft.consult(topology.activeMembers.map(\.number))
+        }
         raft.excuse {
             switch topology.standing(of: $0) {
             case .removed, .lost: true
