@@ -56,6 +56,10 @@ int martlet_block_is_sound(const void *block, size_t size) {
 // The last four zeros of the contents say that there are no restart points.
 void martlet_block_make_empty(void *block, size_t size) {
   memset(block, 0, size);
+  martlet_block_seal(block, size);
+}
+
+void martlet_block_seal(void *block, size_t size) {
   const uint32_t checksum = htole32(Checksum(XXH3_64bits(block, size - kTrailer), 0));
   memcpy(static_cast<uint8_t *>(block) + size - sizeof checksum, &checksum, sizeof checksum);
 }

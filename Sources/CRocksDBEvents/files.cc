@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <iterator>
 #include <memory>
 #include <mutex>
 #include <set>
@@ -75,6 +76,32 @@ std::string Normalized(std::string path) {
   return path;
 }
 
+// A block that was given up is all zeros, which says that it has no restart points. A point read in
+// such a block makes RocksDB 7.8 follow an uninitialised pointer. So RocksDB is shown an empty block
+// that has restart points: one and a hash index of the size that is left, or in a block too large
+// for a hash index as many as fit.
+void AddRestartPoint(char *block, size_t size) {
+  constexpr size_t kWord = 4, kHashedMin = 11, kHashedMax = 1 << 16;
+  if (size < 2 * kWord + martlet_block_trailer_size) return;
+  const size_t contents = size - martlet_block_trailer_size;
+  const auto is_zero = [](char byte) { return byte == 0; };
+  const auto end = std::make_reverse_iterator(block + contents + 1);
+  if (!std::all_of(end, std::make_reverse_iterator(block), is_zero)) return;
+  if (!martlet_block_is_sound(block, size)) return;
+  const auto store = [block](size_t at, uint32_t value, size_t count) {
+    for (size_t index = 0; index < count; ++index) block[at + index] = value >> 8 * index & 0xFF;
+  };
+  if (contents >= kHashedMin && contents <= kHashedMax) {
+    const size_t buckets = contents - 2 * kWord - 2;
+    memset(block + kWord, 0xFF, buckets);
+    store(kWord + buckets, buckets, 2);
+    store(contents - kWord, 1u << 31 | 1, kWord);
+  } else {
+    store(contents - kWord, contents / kWord - 1, kWord);
+  }
+  martlet_block_seal(block, size);
+}
+
 class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
   GuardedTable(std::unique_ptr<FSRandomAccessFile> file, const std::string &path, uint64_t size)
@@ -101,6 +128,7 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
       // RocksDB finds the mismatch itself, and tolerates it in a filter.
       Noted(BlockError("checksum mismatch", offset, size)).PermitUncheckedError();
     }
+    if (result->data() == scratch) AddRestartPoint(scratch, result->size());
     return IOStatus::OK();
   }
 

@@ -94,6 +94,25 @@ import Testing
         #expect(try storage.countKeys() == (Self.files - 1) * Self.each + 1)
     }
 
+    @Test func `point reads in a block that was given up find nothing`() throws {
+        let scratch = try Scratch()
+        let (path, numbers) = try fill(scratch)
+        try Damage.flipBit(path, at: 0)
+        let storage = try scratch.open()
+        defer { storage.close() }
+        _ = try failure { _ = try storage.countKeys() }
+        let blocks = try #require(try storage.findDamagedBlocks(countMax: 10).first)
+        #expect(try storage.giveUp(blocks) == 1)
+        let kept = Set(try storage.numbers())
+        try #require(!kept.contains(numbers.lowerBound))
+        // In turn with reads of intact blocks, which leave other bytes on the stack.
+        for number in numbers.flatMap({ [$0, numbers.upperBound - 1] }) {
+            let outcome = try storage.read(Sample.key(number), from: .objects, mayBlock: true)
+            let isFound = if case .found = outcome { true } else { false }
+            #expect(isFound == kept.contains(number))
+        }
+    }
+
     @Test func `verifying finds damage that opening does not`() throws {
         let scratch = try Scratch()
         let (path, _) = try fill(scratch)

@@ -25,6 +25,9 @@ int martlet_block_is_sound(const void *block, size_t size);
 // Fills `size` bytes, trailer included, with a block that has no entries.
 void martlet_block_make_empty(void *block, size_t size);
 
+// Writes the checksum of an uncompressed block of `size` bytes, trailer included.
+void martlet_block_seal(void *block, size_t size);
+
 // The size, trailer included, of the sound block that `bytes` begin with; 0 if there is none.
 size_t martlet_block_measure(const void *bytes, size_t size);
 
