@@ -34,7 +34,7 @@ enum RegressionSeeds {
         // Checkers were wrong about RESTORE after a flush, the period of anti-entropy, and a lost
         // write that a backup still had.
         113_799_572, 113_799_979, 638_428_347, 113_799_516, 638_428_435,
-        700_000_822,
+        700_000_822, 730_001_114, 730_001_218,
         // A key with two corrupt copies was never repaired.
         113_799_919, 700_001_353,
         // A command overtook those of its connection when their node ceased to be a primary.

@@ -84,11 +84,11 @@ final class FlushChecker: Checker {
         guard let writer = scene.history.writer(of: value), writer.isAcknowledged else {
             return false
         }
-        // RESTORE writes the same bytes anew, also to another key.
+        // Other commands, such as RESTORE and BITFIELD, can write the same bytes anew.
+        let ledger = scene.cluster.ledger
         return (writer.endedNs ?? .max) < timeNs
-            && !scene.history.operations(on: key).contains {
-                $0.name == "RESTORE" && ($0.endedNs ?? .max) >= timeNs
-                    && scene.cluster.clients[$0.number].words.contains { $0.contains(value) }
+            && ledger.dots(of: value, key).allSatisfy {
+                ledger.fact(key, $0)?.origin.timeNs ?? 0 < timeNs
             }
     }
 
@@ -152,7 +152,10 @@ final class FlushChecker: Checker {
             case .flushed:
                 cases += 1
                 scene.shares.noteJudged(write.number, by: name)
-                if object.entries.contains(where: { dots.contains($0.dot) }) {
+                let own = dots.filter {
+                    scene.cluster.ledger.fact(key, $0)?.origin.timeNs ?? 0 <= write.endedNs ?? .max
+                }
+                if object.entries.contains(where: { own.contains($0.dot) }) {
                     scene.fail(self, "\(write.text) came before a flush and is there")
                 }
             case .kept: checkKept(write, dots, object, scene)
