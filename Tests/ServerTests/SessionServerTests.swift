@@ -160,6 +160,12 @@ extension ProcessTests {
         {
             let server = try TestServer.martlet()
             let client = try server.client()
+            // The count at the start is approximate for keys that change meanwhile.
+            let isCounted = try eventually {
+                try client.run("INFO", "everything").text?.contains("partitions_counted:256\r\n")
+                    ?? false
+            }
+            try #require(isCounted)
             for key in 0..<50 { try client.run("SET", "\(key)", "v", "PX", "1") }
             func expired() throws -> Bool {
                 try client.run("INFO", "stats").text?.contains("expired_keys:50\r\n") ?? false
