@@ -23,19 +23,40 @@ let strict: [SwiftSetting] =
 let optimised: [SwiftSetting] =
     [.unsafeFlags(["-cross-module-optimization"], .when(configuration: .release))]
 
+/// The name of the target in a folder. Target names are global in a package graph, so each of ours
+/// begins with "Martlet": `Sources/Logging` is the module `MartletLogging`.
+func module(_ folder: String) -> String {
+    folder.lowercased().hasPrefix("martlet") ? folder : "Martlet" + folder
+}
+
+func modules(_ folders: [String]) -> [Target.Dependency] {
+    folders.map { .target(name: module($0)) }
+}
+
+func system(_ folder: String, pkgConfig: String? = nil, package: String) -> Target {
+    .systemLibrary(
+        name: module(folder), path: "Sources/\(folder)", pkgConfig: pkgConfig,
+        providers: [.apt([package])])
+}
+
 /// What other packages can use: the package manager lets nobody depend on flags that it calls
 /// unsafe. The server loses nothing by that: what it uses of these has no classes, and only there
 /// is anything looked at while a program runs.
-func shared(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: portable)
+func shared(_ folder: String, _ dependencies: [String] = []) -> Target {
+    .target(
+        name: module(folder), dependencies: modules(dependencies), path: "Sources/\(folder)",
+        swiftSettings: portable)
 }
 
-func library(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: strict + optimised)
+func library(_ folder: String, _ dependencies: [String] = []) -> Target {
+    .target(
+        name: module(folder), dependencies: modules(dependencies), path: "Sources/\(folder)",
+        swiftSettings: strict + optimised)
 }
 
-func program(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, swiftSettings: strict + optimised)
+func program(_ folder: String, _ dependencies: [String]) -> Target {
+    .executableTarget(
+        name: folder, dependencies: modules(dependencies), swiftSettings: strict + optimised)
 }
 
 extension Target {
@@ -49,15 +70,17 @@ extension Target {
 let plain: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
 /// - Parameter data: folders of text that tests read where they lie.
-func tests(_ name: String, _ dependencies: [Target.Dependency], data: [String] = []) -> Target {
+func tests(_ folder: String, _ dependencies: [String], data: [String] = []) -> Target {
     .testTarget(
-        name: name, dependencies: dependencies, exclude: data, swiftSettings: strict + plain)
+        name: folder, dependencies: modules(dependencies), exclude: data,
+        swiftSettings: strict + plain)
 }
 
 /// What test targets share. It stands beside them, and the product uses nothing of it.
-func support(_ name: String, _ dependencies: [Target.Dependency] = []) -> Target {
+func support(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
-        name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: strict)
+        name: module(folder), dependencies: modules(dependencies), path: "Tests/\(folder)",
+        swiftSettings: strict)
 }
 
 /// As a shared library RocksDB calls the loader for a thread's counters at every comparison of
@@ -81,18 +104,17 @@ let package = Package(
     ],
     targets: [
         // C libraries, all from Debian's packages.
-        .systemLibrary(name: "CRocksDB", providers: [.apt(["librocksdb-dev"])]),
+        system("CRocksDB", package: "librocksdb-dev"),
         // The only code that is not Swift: what the C API of RocksDB leaves out.
-        .target(name: "CRocksDBEvents", linkerSettings: rocksDB.map { .linkedLibrary($0) }),
-        .systemLibrary(name: "CLinux", providers: [.apt(["libc6-dev"])]),
-        .systemLibrary(name: "CUV", pkgConfig: "libuv", providers: [.apt(["libuv1-dev"])]),
-        .systemLibrary(
-            name: "CXXHash", pkgConfig: "libxxhash", providers: [.apt(["libxxhash-dev"])]),
-        .systemLibrary(
-            name: "CMicroHTTPD", pkgConfig: "libmicrohttpd",
-            providers: [.apt(["libmicrohttpd-dev"])]),
-        .systemLibrary(name: "CCrypto", pkgConfig: "libcrypto", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CZlib", providers: [.apt(["zlib1g-dev"])]),
+        .target(
+            name: module("CRocksDBEvents"), path: "Sources/CRocksDBEvents",
+            linkerSettings: rocksDB.map { .linkedLibrary($0) }),
+        system("CLinux", package: "libc6-dev"),
+        system("CUV", pkgConfig: "libuv", package: "libuv1-dev"),
+        system("CXXHash", pkgConfig: "libxxhash", package: "libxxhash-dev"),
+        system("CMicroHTTPD", pkgConfig: "libmicrohttpd", package: "libmicrohttpd-dev"),
+        system("CCrypto", pkgConfig: "libcrypto", package: "libssl-dev"),
+        system("CZlib", package: "zlib1g-dev"),
 
         // Layer 0.
         library("Hashing", ["CXXHash"]),

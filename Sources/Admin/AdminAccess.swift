@@ -1,5 +1,5 @@
-internal import Platform
-internal import Settings
+internal import MartletPlatform
+internal import MartletSettings
 
 /// Who may use the admin port: decided for each request before anything else is looked at.
 struct AdminAccess {

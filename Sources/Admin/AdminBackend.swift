@@ -1,5 +1,5 @@
-public import Membership
-public import Placement
+public import MartletMembership
+public import MartletPlacement
 
 /// What the admin port asks of the node.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Logging
+internal import MartletEssentials
+internal import MartletLogging
 
 extension AdminRouter {
     func answerBackup(

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
 
 extension AdminRouter {
     func answerKeyspaces(

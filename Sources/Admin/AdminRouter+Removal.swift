@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Logging
+internal import MartletEssentials
+internal import MartletLogging
 
 /// How members that are lost are taken out.
 public enum Removal: Sendable {

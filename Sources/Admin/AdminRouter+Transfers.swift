@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Logging
-internal import Membership
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
 
 /// Changes after which partitions move.
 extension AdminRouter {

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-public import Logging
-internal import Membership
-public import Settings
+internal import MartletCommands
+internal import MartletEssentials
+public import MartletLogging
+internal import MartletMembership
+public import MartletSettings
 
 /// Turns requests to the admin port into answers. Does no I/O of its own.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a node is to do with its backups: the body of `POST /v1/backup`.
 ///

@@ -1,5 +1,5 @@
-public import Backups
-public import Essentials
+public import MartletBackups
+public import MartletEssentials
 
 /// `GET /v1/backup`: what a node does with its backups, or did last.
 public struct BackupReport: Sendable, Equatable {

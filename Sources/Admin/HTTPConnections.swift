@@ -1,6 +1,6 @@
-internal import Essentials
 internal import Glibc
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 internal import Synchronization
 
 /// Who is connected to the admin port, and since when they have been asking or being answered.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// A request as a handler sees it: read completely and within bounds, the target taken apart.
 public struct HTTPRequest: Sendable {

@@ -1,7 +1,7 @@
-internal import CMicroHTTPD
-internal import Essentials
 internal import Glibc
-public import Platform
+internal import MartletCMicroHTTPD
+internal import MartletEssentials
+public import MartletPlatform
 internal import Synchronization
 
 /// A small HTTP/1.1 server over libmicrohttpd, for the admin port; the only file that calls it.

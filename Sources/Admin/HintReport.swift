@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// `GET /v1/hints`: what this node keeps for members that could not be reached.
 public struct HintReport: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 extension JSON {
     /// Bytes as people read them: what is no UTF-8 becomes U+FFFD.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// `GET /v1/explain?key=…`: where a key lives, and what each of its replicas has of it.
 public struct KeyReport: Sendable {

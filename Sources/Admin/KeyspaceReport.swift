@@ -1,6 +1,6 @@
-public import Essentials
-public import Membership
-internal import Placement
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
 
 /// `GET /v1/keyspaces`: the keyspaces of the cluster, as the node that was asked knows them. Also
 /// what a change is answered.

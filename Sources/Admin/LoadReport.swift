@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What the asked node has under way, and what it refuses because that is too much: part of the
 /// status.

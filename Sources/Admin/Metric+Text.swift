@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 extension Metric {
     /// The text exposition format of Prometheus, version 0.0.4.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A family of measurements, as Prometheus sees it: one name, and one sample for each set of
 /// labels.

@@ -1,6 +1,6 @@
-internal import Essentials
-public import Membership
-internal import Placement
+internal import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
 
 /// What a plan is for, what it costs, and how far it is. Part of `TransferReport`.
 public struct PlanReport: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What requests run under, in numbers: part of `KeyReport`.
 public struct QuorumReport: Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What it means to go on without some members: what the admin port answers to `/v1/forget` and
 /// `/v1/recover`, before that is done and when it is.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What an admin wants replicas to compare now:
 ///

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// `GET /v1/repair`: how far this node's partitions are known to be what other replicas hold.
 public struct RepairReport: Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// `GET /v1/ring`: which nodes replicate each partition, and how even that is.
 public struct RingReport: Sendable {

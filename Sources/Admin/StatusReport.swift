@@ -1,5 +1,5 @@
-public import Essentials
 internal import MartletBuild
+public import MartletEssentials
 
 /// `GET /v1/status`: the node that was asked, and the cluster as it sees it.
 public struct StatusReport: Sendable {

@@ -1,6 +1,6 @@
-public import Essentials
-public import Membership
-internal import Placement
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
 
 extension TransferReport {
     /// - Parameter node: the one that is asked.

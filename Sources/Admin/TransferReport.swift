@@ -1,5 +1,5 @@
-public import Essentials
-public import Membership
+public import MartletEssentials
+public import MartletMembership
 
 /// `GET /v1/transfers`: who is to hold what, and the partitions on their way there, as the node
 /// that was asked knows it. Also what those are answered who have members leave, or weigh them.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What one replica tells another of a key, to find out who has missed something: four bytes, or
 /// five where a segment has many keys.

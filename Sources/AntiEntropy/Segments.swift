@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// What trees sum up: equal arcs of the ring, as many whatever the number of partitions.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a tree has for a key.
 public struct KeyMark: Sendable, Hashable {

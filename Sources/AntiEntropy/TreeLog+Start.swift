@@ -1,6 +1,6 @@
-internal import Essentials
-public import Placement
-public import Records
+internal import MartletEssentials
+public import MartletPlacement
+public import MartletRecords
 
 /// The trees of all partitions, as a start has found them.
 public struct FoundTrees: Sendable, Equatable {

@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 // How trees are kept: records of a family of their own, written with the data that they are about.
 // On disk. Never reorder or reuse.

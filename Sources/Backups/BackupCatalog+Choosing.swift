@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Why no backup can be restored or checked as asked.
 public struct BackupRefusal: Error, Equatable, Sendable {

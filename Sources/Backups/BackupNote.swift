@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// The metadata that a node stores with each of its backups.
 ///

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// One member's backup as it was found in a folder, intact or not.
 public struct BackupPart: Equatable, Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Who numbers dots: a node, and the number of the run in which it first coordinated this key,
 /// which is a time in ms.

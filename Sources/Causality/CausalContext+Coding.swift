@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // On disk and on the wire. Never reorder or reuse.
 //

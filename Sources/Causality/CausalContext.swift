@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// The set of dots somebody has seen: per actor a prefix 1…counter, and single dots beyond gaps.
 ///

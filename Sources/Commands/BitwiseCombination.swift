@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// `BITOP`: reads the sources, combines them bit by bit, writes the destination.
 ///

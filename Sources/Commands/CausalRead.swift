@@ -1,7 +1,7 @@
-internal import Causality
-internal import Objects
-internal import Placement
-internal import RESP
+internal import MartletCausality
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
 
 /// `DCALL AFTER context DO DGET key`: a read that shows no less than its client has seen of the key
 /// (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994, section 4).

@@ -1,6 +1,6 @@
-internal import Essentials
-public import Placement
-internal import RESP
+internal import MartletEssentials
+public import MartletPlacement
+internal import MartletRESP
 
 // Quorums as clients write them: `DGET key R 2`, `CONSISTENCY W QUORUM`.
 

@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// What a request or a connection asks for instead of the keyspace's own numbers; what is nil
 /// leaves them.

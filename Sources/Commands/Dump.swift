@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The payload of `DUMP` and `RESTORE`: one string as in Redis' RDB files.
 ///

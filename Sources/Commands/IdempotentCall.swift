@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Hashing
-internal import Placement
-internal import RESP
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletPlacement
+internal import MartletRESP
 
 // The values of the key `martlet:once:UNTIL:TOKEN`. On disk. Never reorder or reuse.
 //

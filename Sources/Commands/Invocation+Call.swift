@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 // DCALL [R r] [PR pr] [W w] [PW pw] [DW dw] [TIMEOUT ms] [ONCE token UNTIL unix-ms] [AFTER context]
 //     DO command [argument]…

@@ -1,4 +1,4 @@
-public import RESP
+public import MartletRESP
 
 /// What a session has to do with a request, as far as the request alone tells.
 ///

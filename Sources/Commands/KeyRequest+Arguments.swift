@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Objects
-internal import Placement
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
 
 // From an operation back to the words of a command that means just it: how requests travel to other
 // nodes, and how logs show them.

@@ -1,5 +1,5 @@
-internal import Objects
-internal import RESP
+internal import MartletObjects
+internal import MartletRESP
 
 // From the words of a command to one operation on one key.
 

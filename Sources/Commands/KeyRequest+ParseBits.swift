@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 // The commands on bits, whose arguments have more to them.
 

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 // The options of all commands, packed once.
 

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 extension MultiKeyPlan {
     /// Nil for a command that is not on several keys. The number of words is right.

@@ -1,4 +1,4 @@
-public import RESP
+public import MartletRESP
 
 /// A command on several keys, as a sequence of operations on one key each.
 ///

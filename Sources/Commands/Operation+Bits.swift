@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Objects
-internal import RESP
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
 
 // Strings taken as arrays of bits: bit 0 is the most significant one of the first byte.
 

@@ -1,6 +1,6 @@
-internal import Essentials
-public import Objects
-internal import RESP
+internal import MartletEssentials
+public import MartletObjects
+internal import MartletRESP
 
 extension Operation {
     /// Redis' default of `proto-max-bulk-len`.

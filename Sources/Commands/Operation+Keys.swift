@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Objects
-internal import RESP
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
 
 // What is done to a key whatever its value: existence, expiry, inspection, dump and restore.
 

@@ -1,4 +1,4 @@
-public import Objects
+public import MartletObjects
 
 /// What one command does to one string key: read, then perhaps write.
 ///

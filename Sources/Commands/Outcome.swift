@@ -1,5 +1,5 @@
-public import Objects
-public import RESP
+public import MartletObjects
+public import MartletRESP
 
 /// What an operation answers and what it writes.
 public struct Outcome: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 /// The arguments of `SCAN`.
 public struct ScanRequest: Sendable, Equatable {

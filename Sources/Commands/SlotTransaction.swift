@@ -1,6 +1,6 @@
-internal import Essentials
-public import Placement
-internal import RESP
+internal import MartletEssentials
+public import MartletPlacement
+internal import MartletRESP
 
 /// The commands of a `MULTI` … `EXEC` whose keys are in one slot, for the coordinator of that slot
 /// to carry out with no command of anybody else between them.

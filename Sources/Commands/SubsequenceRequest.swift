@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// `LCS`: the longest common subsequence of two values.
 ///

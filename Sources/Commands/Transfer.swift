@@ -1,5 +1,5 @@
-internal import Objects
-internal import RESP
+internal import MartletObjects
+internal import MartletRESP
 
 /// `RENAME`, `RENAMENX` and `COPY`: a value and its deadline go from one key to another.
 ///

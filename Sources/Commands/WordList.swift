@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// Words of a command that may have very many: past some thousands they lie in one piece, since a
 /// million arrays of their own take a tenth of a second to make, and several times the memory.

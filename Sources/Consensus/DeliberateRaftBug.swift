@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A mistake that Raft makes on purpose, to show that the simulator would find it.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a node in doubt has found out.
 struct Doubt: Sendable {

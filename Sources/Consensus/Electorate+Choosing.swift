@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// A node that could be a voter.
 public struct Candidate: Hashable, Sendable {

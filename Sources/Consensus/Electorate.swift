@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Who takes part in deciding: voters make majorities, learners get the log and are not counted.
 ///

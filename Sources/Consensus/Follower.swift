@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a leader knows of another node's log.
 ///

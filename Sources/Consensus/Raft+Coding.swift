@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // The formats of Raft: messages on the wire, records on disk. Never reorder or reuse kinds.
 // Integers are varints unless a width is given; a list is its length, then its elements.

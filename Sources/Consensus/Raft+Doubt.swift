@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // A node whose disk may be an earlier state of itself: a directory that was restored, or copied.
 // It may have voted, confirmed entries and led since, and has forgotten that. Taken for the node

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 // Asking for votes, and giving them (thesis, sections 3.4, 4.2.3 and 9.6).
 

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 // What a follower does with its leader's entries (thesis, section 3.5).
 

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // What a leader does: take proposals, send entries, count who has them (thesis, 3.5 and 3.6).
 

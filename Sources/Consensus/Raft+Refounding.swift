@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // What no majority has agreed to: the log of a cluster that has lost one begins anew. An admin
 // answers for it that those who are left out stay out.

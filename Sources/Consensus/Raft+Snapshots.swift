@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A snapshot that arrives in parts.
 struct IncomingSnapshot: Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// One node's part in agreeing on a log: Raft, after Ongaro's thesis (2014), with pre-vote (9.6),
 /// check-quorum (6.2), learners (4.2.1), single-member changes (4.1) with the correction of 2015,

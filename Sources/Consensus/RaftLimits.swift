@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// When a Raft node acts by itself, in nanoseconds.
 public struct RaftTiming: Hashable, Sendable {

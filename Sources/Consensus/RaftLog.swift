@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The entries that a snapshot does not cover, and the snapshot.
 ///

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// The latest term a node has seen, and whom it voted for in it.
 public struct Ballot: Hashable, Sendable {

@@ -1,6 +1,6 @@
-internal import Commands
-internal import PeerProtocol
-public import Placement
+internal import MartletCommands
+internal import MartletPeerProtocol
+public import MartletPlacement
 
 /// How many replicas one request needs, and how long it waits for them.
 ///

@@ -1,7 +1,7 @@
-public import Commands
-internal import Essentials
-public import Membership
-public import Placement
+public import MartletCommands
+internal import MartletEssentials
+public import MartletMembership
+public import MartletPlacement
 
 /// Who has a say in the quorums of a request, and who goes before whom: the words of the command,
 /// those of the connection, the keyspace of the key, the settings of the node.

@@ -1,7 +1,7 @@
 // XXH3 as a safe function of bytes: the one hash that places keys, checks frames and compares
 // objects. A pure function over a C library, hence importable by pure targets.
 
-internal import CXXHash
+internal import MartletCXXHash
 
 /// Returns the XXH3 64-bit hash of `bytes` with seed 0.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// One line of the log, as bytes.
 enum LogLine {

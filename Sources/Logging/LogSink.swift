@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+internal import MartletPlatform
 
 /// Where log lines go, and what time it is there.
 public protocol LogSink: Sendable {

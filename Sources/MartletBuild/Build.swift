@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Identifies the source that a program was built from.
 public enum Build {

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// A client of a Martlet cluster.
 ///
@@ -125,7 +125,7 @@ public struct Martlet: Sendable {
     /// - Parameter more: options of `DCALL` for this command.
     func read(
         _ words: [any StoredValue], on key: Key? = nil, options more: [[UInt8]] = []
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         let command = Command(
             words.map(\.storedBytes), options: key == nil ? [] : options + more, key: key?.bytes,
             isRead: true)
@@ -134,7 +134,7 @@ public struct Martlet: Sendable {
 
     func write(
         _ words: [any StoredValue], on key: Key? = nil
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         guard key != nil || tokens == nil else {
             throw ClientError(.misuse, "a write with a token has to name its key", .notDone)
         }
@@ -145,7 +145,7 @@ public struct Martlet: Sendable {
     }
 
     /// Sends a command, on a connection of its own if its reply can hold many values.
-    func send(_ command: consuming Command) async throws(ClientError) -> RESP.Reply {
+    func send(_ command: consuming Command) async throws(ClientError) -> MartletRESP.Reply {
         if command.valueCount > BatchWindow.initial { command.lease = Lease(.only) }
         command.finalCode = finalCode
         return try await carrier.carry(command, within: timeout)

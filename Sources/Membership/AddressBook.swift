@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What a member says about where others reach it. Any member passes it on.
 public struct AddressNotice: Hashable, Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Names a proposal towards whoever made it. The proposer's node draws it, and draws another one
 /// when it proposes again.

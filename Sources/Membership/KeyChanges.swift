@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// What is left of a plan: who is to get keys of a partition that it does not have, and who is to
 /// give some up.

@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// A key prefix with a policy: how many replicas its keys have, and what requests on them run under
 /// unless they, or their connections, ask for something else.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 // The formats of keyspaces. On disk (inside the topology) and on the wire. Never reorder or reuse.
 //

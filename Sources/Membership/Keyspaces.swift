@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// All keyspaces of a cluster. A key belongs to the one with the longest prefix that it begins
 /// with, and to none where there is no such prefix: policies of shorter prefixes do not add up.

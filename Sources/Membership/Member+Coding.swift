@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // The formats of members. On disk (inside the topology) and on the wire. Never reorder or reuse.
 //

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Where a member listens, as others reach it. Each is `host:port`, at most 255 bytes.
 public struct MemberAddresses: Hashable, Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What one node knows of the topology, and its part in changing it.
 ///

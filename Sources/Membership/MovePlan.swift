@@ -1,5 +1,5 @@
-internal import Essentials
-public import Placement
+internal import MartletEssentials
+public import MartletPlacement
 
 /// How far admins have let the way to `Topology.goal` go, and where it began.
 ///

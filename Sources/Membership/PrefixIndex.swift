@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Finds the longest of some prefixes that a key begins with. Part of each request when there are
 /// keyspaces: it compares the key with a few prefixes and allocates nothing.

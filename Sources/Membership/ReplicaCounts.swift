@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Hashing
-internal import Placement
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletPlacement
 
 /// At how many of its partition's replicas a key is kept, by its prefix: at the first so many.
 ///

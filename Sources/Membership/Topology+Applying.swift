@@ -1,5 +1,5 @@
-public import Essentials
-package import Placement
+public import MartletEssentials
+package import MartletPlacement
 
 extension Topology {
     /// Returns the topology of the next epoch, with `change` made.

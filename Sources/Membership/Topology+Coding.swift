@@ -1,5 +1,5 @@
-public import Essentials
-internal import Placement
+public import MartletEssentials
+internal import MartletPlacement
 
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //

@@ -1,5 +1,5 @@
-internal import Essentials
-public import Placement
+internal import MartletEssentials
+public import MartletPlacement
 
 /// Who is to hold what, and what admins say to that.
 extension Topology {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// Another number of partitions, or of replicas.
 extension Topology {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// The way of keys to another number of the replicas that their partitions have.
 ///

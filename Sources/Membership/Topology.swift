@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// Who is in the cluster, who replicates what, and under which policies, at one epoch.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// Checks the invariants of a topology that has come from a disk or a peer.
 struct TopologyAudit {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Decides about changes of the topology, one after the other, on the node that leads the log of
 /// the members, for as long as it leads.

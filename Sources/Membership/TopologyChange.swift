@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// What somebody wants changed in the topology.
 public enum TopologyChange: Hashable, Sendable {

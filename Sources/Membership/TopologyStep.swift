@@ -1,5 +1,5 @@
-public import Essentials
-internal import Placement
+public import MartletEssentials
+internal import MartletPlacement
 
 /// What one change makes of a topology: an entry of the log of the members. It says what is
 /// different and not what was asked for, so that nodes of different releases never disagree about

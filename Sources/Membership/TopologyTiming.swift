@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How long authority and members wait for each other, in nanoseconds.
 public struct TopologyTiming: Hashable, Sendable {

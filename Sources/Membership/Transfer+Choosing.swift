@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 extension Transfer {
     /// What brings a partition nearer to the replicas that it is to have: the keys with the fewest

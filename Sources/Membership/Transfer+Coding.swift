@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 // The format of a partition's way to other replicas. On disk and on the wire, in a topology and in
 // a step to the next one. Never reorder or reuse.

@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// A partition on its way to other replicas: one node gets its keys, or gives them up, or both.
 ///

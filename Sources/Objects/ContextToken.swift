@@ -1,6 +1,6 @@
-internal import Causality
-internal import Essentials
-internal import Hashing
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletHashing
 
 // The causal context as clients hold it: opaque to them, kept by some of them for long. Never
 // reorder or reuse.

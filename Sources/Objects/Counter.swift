@@ -1,4 +1,4 @@
-public import Causality
+public import MartletCausality
 
 // Counters that can be overwritten.
 //

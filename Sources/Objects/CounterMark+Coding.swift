@@ -1,5 +1,5 @@
-public import Causality
-public import Essentials
+public import MartletCausality
+public import MartletEssentials
 
 // Marks of counters. On disk (in records) and on the wire (in records and contexts of clients).
 // Never reorder or reuse.

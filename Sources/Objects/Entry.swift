@@ -1,4 +1,4 @@
-public import Causality
+public import MartletCausality
 
 /// A dotted value of a string cell: what one write event left behind and nobody has overwritten.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A decimal number with 17 places: what `INCRBYFLOAT` adds up.
 ///

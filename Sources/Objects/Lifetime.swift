@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How long there is a value, whether or not anybody has looked since it expired.
 public enum Lifetime: Sendable, Equatable {

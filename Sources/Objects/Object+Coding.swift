@@ -1,6 +1,6 @@
-internal import Causality
-public import Essentials
-internal import Hashing
+internal import MartletCausality
+public import MartletEssentials
+internal import MartletHashing
 
 // The head record of a key. On disk and on the wire, the same bytes in both. Never reorder or
 // reuse.

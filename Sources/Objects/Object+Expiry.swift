@@ -1,5 +1,5 @@
-internal import Causality
-internal import Essentials
+internal import MartletCausality
+internal import MartletEssentials
 
 // Expiry and increments that have not seen it.
 //

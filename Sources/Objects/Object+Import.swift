@@ -1,5 +1,5 @@
-public import Causality
-public import Essentials
+public import MartletCausality
+public import MartletEssentials
 
 // Objects that a client brings from another cluster, or says so: see "Imported keys" in
 // Causality.md of the engine.

@@ -1,5 +1,5 @@
-internal import Causality
-internal import Essentials
+internal import MartletCausality
+internal import MartletEssentials
 
 extension Object {
     /// Joins `other` into this object and says whether anything changed.

@@ -1,5 +1,5 @@
-public import Causality
-internal import Essentials
+public import MartletCausality
+internal import MartletEssentials
 
 extension Object {
     /// Takes stamps that cannot be true from what was written while some clock was far ahead, by a

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 extension Object {
     /// What a plain command sees at `nowMs`, or nil when the key is absent, deleted or expired.

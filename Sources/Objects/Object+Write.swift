@@ -1,5 +1,5 @@
-public import Causality
-internal import Essentials
+public import MartletCausality
+internal import MartletEssentials
 
 extension Object {
     /// Carries out `mutation` as the write event `dot`.

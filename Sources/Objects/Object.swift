@@ -1,5 +1,5 @@
-public import Causality
-public import Essentials
+public import MartletCausality
+public import MartletEssentials
 
 /// One key as a replica holds it: the causal context and the dotted values that are still alive.
 ///

@@ -1,5 +1,5 @@
-public import Causality
-public import Essentials
+public import MartletCausality
+public import MartletEssentials
 
 /// A plain overwrite as its coordinator has made it: what a replica must not hold beside it.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Hashing
+internal import MartletEssentials
+internal import MartletHashing
 
 // A frame of the peer protocol. On the wire. Never reorder or reuse.
 //

@@ -1,5 +1,5 @@
-public import Essentials
-internal import Hashing
+public import MartletEssentials
+internal import MartletHashing
 
 // The handshake that opens a peer connection. On the wire. Never reorder or reuse.
 //

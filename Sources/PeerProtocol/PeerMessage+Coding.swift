@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // On the wire. Never reorder or reuse. Each message is a kind byte and its fields; `id` is a
 // varint, a key is its position (u64, little endian) and its bytes (varint length first). Writes

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 // What replicas of a partition say to find out whether they hold the same. On the wire. Never
 // reorder or reuse. A question is its kind, a position of the partition (u64, little endian) by

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What the solver has to know of a member: how much it can take, and with whom it fails.
 public struct Capacity: Hashable, Sendable {

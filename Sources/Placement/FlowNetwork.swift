@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A network of arcs with capacities and small costs, and the cheapest of its largest flows.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import HashSlots
+internal import MartletEssentials
+internal import MartletHashSlots
 
 /// The number of a partition: one of Q equal arcs of the ring, counted from position 0.
 ///

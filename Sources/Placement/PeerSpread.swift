@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Spreads each member's partitions over many peers, so that a dead member's load finds many
 /// shoulders: local search by exchanges that keep every member's count.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// How good a placement is, in figures that an admin can judge: see the requirements at
 /// `PlacementTable.solve`.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Completes a draft so that every rule about counts and zones holds, with as many preferred pairs
 /// of (partition, member) as possible.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What the solver is asked, in its own terms: members are indices 0, 1, … in the order of their
 /// numbers, so that the order in which they were given does not matter.

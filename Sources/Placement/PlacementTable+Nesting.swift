@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 extension PlacementTable {
     /// The same replicas in an order in which the first few of each partition are a placement, too:

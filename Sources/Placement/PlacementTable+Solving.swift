@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 extension PlacementTable {
     /// Solves the placement of `partitions` partitions over `members`, near `previous`.

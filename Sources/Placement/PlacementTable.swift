@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Which nodes replicate each partition, and in which order: a flat table, as solved.
 ///

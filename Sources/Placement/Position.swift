@@ -1,5 +1,5 @@
-internal import HashSlots
-internal import Hashing
+internal import MartletHashSlots
+internal import MartletHashing
 
 /// A key's place on the ring: its slot in the upper 14 bits, below them the upper 50 bits of its
 /// XXH3 hash.
@@ -21,7 +21,7 @@ public struct Position: RawRepresentable, Hashable, Comparable, Sendable {
     public init(of key: [UInt8]) { self.init(of: key.span) }
 
     public init(of span: Span<UInt8>) {
-        let slot = HashSlots.slot(of: span)
+        let slot = MartletHashSlots.slot(of: span)
         rawValue = UInt64(slot) << Self.hashBits | xxh3(span) >> (64 - Self.hashBits)
     }
 

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What each member's weight asks of a placement: exact shares, before they are rounded.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 internal import Synchronization
 
 /// Work that must not take the processors from what clients wait for.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Carries a value that is not Sendable through places that ask for it, and traps where it is
 /// used off its loop.

@@ -1,5 +1,5 @@
-internal import CCrypto
-internal import Essentials
+internal import MartletCCrypto
+internal import MartletEssentials
 
 /// The few primitives of OpenSSL's libcrypto that authentication needs.
 public enum Cryptography {

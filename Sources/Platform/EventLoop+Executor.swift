@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 extension EventLoop {
     public func enqueue(_ job: consuming ExecutorJob) { submit(.job(UnownedJob(job))) }

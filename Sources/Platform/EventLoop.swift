@@ -1,5 +1,5 @@
-internal import CUV
-public import Essentials
+internal import MartletCUV
+public import MartletEssentials
 internal import Synchronization
 
 /// A libuv loop with a thread of its own, which is also the serial executor of the actors pinned

@@ -1,6 +1,6 @@
-internal import CLinux
-internal import CUV
 internal import Glibc
+internal import MartletCLinux
+internal import MartletCUV
 
 /// What the machine is: for INFO, and for benchmarks, whose figures mean nothing without it.
 public enum HostFacts {

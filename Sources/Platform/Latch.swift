@@ -1,5 +1,5 @@
-internal import CUV
-internal import Essentials
+internal import MartletCUV
+internal import MartletEssentials
 
 /// A value that one thread leaves and another waits for, but not for ever.
 ///

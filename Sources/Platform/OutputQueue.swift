@@ -1,5 +1,5 @@
-internal import CUV
-internal import Essentials
+internal import MartletCUV
+internal import MartletEssentials
 
 /// What a stream could not write at once: queued arrays, and the one write request under way.
 ///

@@ -1,5 +1,5 @@
-internal import CUV
 internal import Glibc
+internal import MartletCUV
 
 /// What the operating system refused: the payloads are what an operator needs to act on it.
 public enum PlatformError: Error, Equatable, CustomStringConvertible {

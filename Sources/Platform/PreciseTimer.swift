@@ -1,5 +1,5 @@
-internal import CUV
-internal import Essentials
+internal import MartletCUV
+internal import MartletEssentials
 
 /// A moment on a loop, to some ten microseconds: `Timer` counts whole milliseconds, and costs no
 /// system call. Confined to its loop.

@@ -1,5 +1,5 @@
-internal import CLinux
 internal import Glibc
+internal import MartletCLinux
 
 /// What the system knows about this process: for INFO, metrics and benchmarks.
 public enum ProcessFacts {

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 
 /// A counting semaphore: where threads that may block wait for each other.
 ///

@@ -1,6 +1,6 @@
-internal import CUV
-internal import Essentials
 internal import Glibc
+internal import MartletCUV
+internal import MartletEssentials
 
 /// What an operator's tools send to a server.
 public enum Signal: CaseIterable, Sendable {

@@ -1,5 +1,5 @@
-internal import CUV
 internal import Glibc
+internal import MartletCUV
 
 /// An IP address (or a name yet to be resolved) and a port.
 public struct SocketAddress: Hashable, Sendable, CustomStringConvertible {

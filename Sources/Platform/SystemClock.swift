@@ -1,5 +1,5 @@
-public import Essentials
 internal import Glibc
+public import MartletEssentials
 
 /// The clocks of the machine, for what runs outside a loop: on a loop, `EventLoop.now` is cheaper.
 public enum SystemClock {

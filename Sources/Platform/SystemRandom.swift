@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 extension SeededRandom {
     /// A generator that starts where no other does: the seed is the system's randomness.

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 internal import Synchronization
 
 /// A thread of the operating system that runs one closure. It goes on when nobody refers to it.

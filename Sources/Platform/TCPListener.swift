@@ -1,6 +1,6 @@
-internal import CUV
-internal import Essentials
 internal import Glibc
+internal import MartletCUV
+internal import MartletEssentials
 
 /// Accepts connections on one loop, for this loop or others. Confined to its loop.
 ///

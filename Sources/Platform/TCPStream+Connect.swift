@@ -1,6 +1,6 @@
-internal import CUV
-internal import Essentials
 internal import Glibc
+internal import MartletCUV
+internal import MartletEssentials
 
 extension TCPStream {
     /// Connects, and tells `handler`: `streamConnected`, or `streamClosed` with the reason.

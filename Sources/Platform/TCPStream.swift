@@ -1,6 +1,6 @@
-internal import CUV
-internal import Essentials
 internal import Glibc
+internal import MartletCUV
+internal import MartletEssentials
 
 /// A TCP connection, or an accepted Unix domain one, on a loop. Confined to its loop.
 ///

@@ -12,8 +12,7 @@ public enum TextFile {
 
     /// The lines without their ends, or nil if the bytes are not text.
     ///
-    /// The encoding is UTF-8, or UTF-16 if a byte order mark says so. LF, CRLF, CR, VT and FF end a
-    /// line.
+    /// The encoding is UTF-8, or UTF-16 if a byte order mark says so. LF, CRLF and CR end a line.
     public static func lines(of bytes: [UInt8]) -> [String]? {
         guard let text = decode(bytes)?.unicodeScalars, !text.contains("\0") else { return nil }
         let ends = lineEnds(in: text)
@@ -35,8 +34,8 @@ public enum TextFile {
     /// Values may contain Unicode's other line separators, so these end lines only in a file that
     /// has no ordinary line end and evidently uses them instead.
     private static func lineEnds(in text: String.UnicodeScalarView) -> [Unicode.Scalar] {
-        let ordinary: [Unicode.Scalar] = ["\n", "\r", "\u{B}", "\u{C}"]
-        let others: [Unicode.Scalar] = ["\u{85}", "\u{2028}", "\u{2029}"]
+        let ordinary: [Unicode.Scalar] = ["\n", "\r"]
+        let others: [Unicode.Scalar] = ["\u{B}", "\u{C}", "\u{85}", "\u{2028}", "\u{2029}"]
         guard !text.contains(where: ordinary.contains) else { return ordinary }
         return text.first == "#" || others.contains(text.last ?? " ") ? others : ordinary
     }

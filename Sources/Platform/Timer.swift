@@ -1,5 +1,5 @@
-internal import CUV
-internal import Essentials
+internal import MartletCUV
+internal import MartletEssentials
 
 /// A deadline or a period on a loop. Confined to its loop.
 ///

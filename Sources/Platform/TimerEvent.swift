@@ -1,6 +1,6 @@
-internal import CLinux
-internal import Essentials
 internal import Glibc
+internal import MartletCLinux
+internal import MartletEssentials
 
 /// What becomes readable at a moment: a timerfd(2), for a loop to poll.
 final class TimerEvent: Sendable {

@@ -1,6 +1,6 @@
-internal import CLinux
-internal import Essentials
 internal import Glibc
+internal import MartletCLinux
+internal import MartletEssentials
 
 /// What wakes a loop that sleeps: an eventfd(2), which the loop polls.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 internal import Synchronization
 
 /// Threads for work that blocks (disk reads, fsync, streams, scans), so that no loop has to.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The two versions of the Redis protocol, which a connection chooses with `HELLO`.
 public enum RESPVersion: UInt8, Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Replies on their way to a socket: small ones gathered, large values as they are.
 ///

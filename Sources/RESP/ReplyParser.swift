@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How much a server may make its client keep.
 public struct ReplyLimits: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Finds where replies end, without making anything of them.
 ///

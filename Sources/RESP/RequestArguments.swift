@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The words of one request: the command's name first.
 public protocol RequestArguments {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 // Commands typed by people: one line, words between spaces, quotes as in a shell. The words are
 // unescaped where they stand, since unescaping only ever shortens them.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Cuts the bytes that a client sends into commands, however they were chunked.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How the file system identifies the file `identity`, which each start creates anew in the data
 /// directory. Comparing it with the stamp stored in the database tells the directory that the last

@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// A shard's word that it has dropped all that a flush covers, stored in the same batch.
 ///

@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 // The records of the hints family. On disk. Never reorder or reuse.
 //

@@ -1,5 +1,5 @@
-internal import Essentials
-public import Placement
+internal import MartletEssentials
+public import MartletPlacement
 
 // What a node knows of itself, in the meta family. On disk. Never reorder or reuse.
 //

@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// A key and its place on the ring, hashed once for its whole way through the node.
 public struct ObjectKey: Hashable, Sendable {

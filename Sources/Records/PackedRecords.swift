@@ -1,5 +1,5 @@
-public import Essentials
-internal import Hashing
+public import MartletEssentials
+internal import MartletHashing
 
 /// Records one behind the other in one array: many are read, sent and stored without an allocation
 /// for each.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What records are read for: comes back with what was found.
 public struct ReadToken: Hashable, Sendable {

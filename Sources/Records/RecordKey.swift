@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 // The key of a RocksDB record. On disk. Never reorder or reuse.
 //

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Changes that are applied together or not at all, in their order.
 ///

@@ -1,5 +1,5 @@
-internal import Placement
-public import Platform
+internal import MartletPlacement
+public import MartletPlatform
 
 extension Configuration {
     /// Checks what no single setting can: relations between values, and that nothing is open to

@@ -1,6 +1,6 @@
-public import Logging
-public import Placement
-public import Platform
+public import MartletLogging
+public import MartletPlacement
+public import MartletPlatform
 
 /// The value of every setting at one moment: a plain value that each thread keeps a copy of.
 ///

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// Why a configuration was refused: always something that an admin can put right.
 public enum ConfigurationError: Error, Equatable, CustomStringConvertible {

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// A configuration file. It keeps every line as it was, so that a rewrite changes only what
 /// changed.

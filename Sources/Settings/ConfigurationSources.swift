@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// Combines the configuration file, the environment and the command line, in rising precedence,
 /// and reads secret files.

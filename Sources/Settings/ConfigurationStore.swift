@@ -1,4 +1,4 @@
-internal import Commands
+internal import MartletCommands
 internal import Synchronization
 
 /// The configuration of a running server, behind CONFIG GET, SET and REWRITE.

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// Settings from environment variables: `MARTLET_DATA_DIR` for `data-dir`.
 ///

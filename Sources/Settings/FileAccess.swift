@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+internal import MartletPlatform
 
 /// Reading and replacing the configuration file.
 enum FileAccess {

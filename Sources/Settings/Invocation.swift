@@ -1,5 +1,5 @@
 internal import MartletBuild
-internal import Platform
+internal import MartletPlatform
 
 /// What `martlet` was asked to do: `martlet [FILE] [--NAME VALUE]…`.
 public enum Invocation: Sendable {

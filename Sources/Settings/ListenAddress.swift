@@ -1,4 +1,4 @@
-public import Platform
+public import MartletPlatform
 
 /// One of the places where a node accepts clients.
 public enum ListenAddress: Sendable, Equatable, CustomStringConvertible {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 internal import Synchronization
 
 /// Slows the guessing of the password by where it comes from, over all connections. Any thread.

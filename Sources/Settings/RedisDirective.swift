@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// A directive of redis.conf that sets one of Martlet's settings, in a file or as a flag.
 ///

@@ -1,5 +1,5 @@
-internal import Logging
-internal import Platform
+internal import MartletLogging
+internal import MartletPlatform
 
 /// A name of Redis' configuration that clients and tools ask for. Its answer follows from Martlet's
 /// own settings, so it can be read and not changed.

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// A password. It says what it is only when asked by name, so that no log line, error message or
 /// crash report can show it by accident.

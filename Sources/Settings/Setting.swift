@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// One row of the table of settings: everything that is known about a setting but its present
 /// value.

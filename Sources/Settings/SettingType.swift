@@ -1,5 +1,5 @@
-internal import Placement
-internal import Platform
+internal import MartletPlacement
+internal import MartletPlatform
 
 /// How the text of a setting becomes a value, and back.
 ///

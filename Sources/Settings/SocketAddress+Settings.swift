@@ -1,4 +1,4 @@
-public import Platform
+public import MartletPlatform
 
 extension SocketAddress {
     /// Whether the host has the form of a name or of an address. Whether it exists is for the

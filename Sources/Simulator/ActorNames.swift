@@ -1,6 +1,6 @@
-internal import Causality
-internal import Essentials
-internal import Objects
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
 
 /// Short names for actors and dots: the first epoch under which node 1 coordinated a key is A, the
 /// second A', and so on.

@@ -1,6 +1,6 @@
-internal import Consensus
-internal import Engine
-internal import Hashing
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletHashing
 
 /// What nodes have agreed on, held against what Raft promises (Ongaro's thesis, figure 3.2).
 ///

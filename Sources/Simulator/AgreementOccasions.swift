@@ -1,5 +1,5 @@
-internal import Consensus
-internal import Essentials
+internal import MartletConsensus
+internal import MartletEssentials
 
 /// How often runs came to where implementations of Raft have gone wrong: a promise that was never
 /// in danger has not been kept.

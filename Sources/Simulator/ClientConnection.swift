@@ -1,7 +1,7 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
 
 /// A client's connection to one loop of a node, as a session of the server has it: commands begin
 /// in the order in which they came, run side by side, and are answered in that order. Some run

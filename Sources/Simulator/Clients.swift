@@ -1,5 +1,5 @@
-internal import Engine
-internal import RESP
+internal import MartletEngine
+internal import MartletRESP
 
 /// The requests that clients have made, and what they were answered.
 struct Clients {

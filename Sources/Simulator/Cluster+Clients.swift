@@ -1,12 +1,12 @@
-internal import Causality
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Clients: what they send to a node, and what they are answered.
 extension Cluster {

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// Clients' connections: what a session of the server makes of their commands.
 extension Cluster {

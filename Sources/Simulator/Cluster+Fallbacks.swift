@@ -1,7 +1,7 @@
-internal import Engine
-internal import Objects
-internal import PeerProtocol
-internal import Records
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRecords
 
 /// When nodes that are no primaries of a key take part in what happens to it: then majorities may
 /// miss each other, unless a client asks for primaries.

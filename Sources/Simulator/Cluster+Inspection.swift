@@ -1,10 +1,10 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What a test looks at, past all messages.
 extension Cluster {

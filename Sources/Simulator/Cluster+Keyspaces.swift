@@ -1,8 +1,8 @@
-internal import Commands
-internal import Engine
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What requests run under.
 extension Cluster {

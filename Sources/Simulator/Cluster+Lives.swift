@@ -1,8 +1,8 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// Starts and ends of nodes.
 extension Cluster {

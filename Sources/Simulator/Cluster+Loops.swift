@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRESP
 
 /// What comes to the nodes' loops: see `NodeLoop`.
 extension Cluster {

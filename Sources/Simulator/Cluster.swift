@@ -1,13 +1,13 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Hashing
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// A cluster of whole engines in one process: a message queue, virtual clocks, disks in memory.
 ///

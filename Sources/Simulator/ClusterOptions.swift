@@ -1,5 +1,5 @@
-internal import Engine
-internal import Essentials
+internal import MartletEngine
+internal import MartletEssentials
 
 /// What a simulated cluster is like.
 struct ClusterOptions {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 extension DetectorFigures {
     /// A table for people, a line for each study.

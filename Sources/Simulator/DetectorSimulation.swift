@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Membership
+internal import MartletEssentials
+internal import MartletMembership
 
 /// A cluster's failure detectors, and nothing else of it, in virtual time: messages get lost and
 /// take their time, nodes crash, stand still, and are cut off from each other.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Membership
+internal import MartletEssentials
+internal import MartletMembership
 
 /// Measures a failure detector: a few runs, each with one fault.
 public struct DetectorStudy {

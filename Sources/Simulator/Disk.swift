@@ -1,12 +1,12 @@
-internal import AntiEntropy
-internal import Causality
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A node's storage: what its process has written, and what a power failure leaves of it.
 struct Disk {

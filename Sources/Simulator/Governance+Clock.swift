@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
 
 /// The members' common clock: what nodes tell each other of theirs, and what follows from it.
 extension Governance {

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
 
 /// Failure detectors: their messages, and what they tell the shards.
 extension Governance {

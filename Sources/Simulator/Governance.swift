@@ -1,9 +1,9 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import RESP
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 /// Control planes: their messages, and that nothing follows a topology before it is stored.
 struct Governance {

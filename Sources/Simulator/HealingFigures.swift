@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What a `HealingStudy` has measured.
 public struct HealingFigures: Sendable {

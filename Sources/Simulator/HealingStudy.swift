@@ -1,12 +1,12 @@
-internal import AntiEntropy
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Measures what it costs replicas to compare what they hold, and how soon a key that one of them
 /// has missed is found and sent, in clusters of any size.

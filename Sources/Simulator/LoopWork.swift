@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import PeerProtocol
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 /// What a loop's pass takes in: from its sockets, its mailbox, and its timers.
 enum LoopInput {

@@ -1,9 +1,9 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Records
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletRecords
 
 /// One node of a cluster: a disk, clocks, and, while it runs, a process.
 final class Machine {

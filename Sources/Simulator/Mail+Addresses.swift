@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 /// Where nodes listen, and how they find each other: a connection is made to an address, and
 /// whoever listens there answers.

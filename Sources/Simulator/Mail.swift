@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Messages between nodes: through real frames, over a network that a test controls.
 struct Mail {

@@ -1,6 +1,6 @@
-public import Essentials
-internal import Membership
-internal import Placement
+public import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// What plans cost in a large cluster: the planner, the stages and the entries of the log are the
 /// production's. No data is copied: a node takes a fixed time for each vnode it gets, one after

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import PeerProtocol
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPeerProtocol
 
 /// The connections between nodes, and what a test does to them.
 ///

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What a session of the server makes of its client's commands.
 extension NodeLoop {

@@ -1,12 +1,12 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// What the ledger is told.
 extension NodeLoop {

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRecords
 
 /// One loop of a node's process, with the shard on it: its passes, in the server's order.
 ///

@@ -1,11 +1,11 @@
-internal import Engine
-internal import Histories
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletEngine
+internal import MartletHistories
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// What checkers are told of, when it happens.
 enum Observation {

@@ -1,6 +1,6 @@
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// All topologies that some node has served by, and since when.
 struct Reigns {

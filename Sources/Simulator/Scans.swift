@@ -1,13 +1,13 @@
-internal import Causality
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Scans: what the server's loops and workers do for them. `ScanRound` says what that is.
 struct Scans {

@@ -1,4 +1,4 @@
-internal import Membership
+internal import MartletMembership
 internal import Synchronization
 
 /// Topologies of clusters that were joined while they were empty. Solving placements takes longer

@@ -1,8 +1,8 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
 
 /// What happened since it was last taken.
 struct Trace {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How long things take and what goes wrong by chance. Calm weather takes no time and loses
 /// nothing.

@@ -1,6 +1,6 @@
-internal import CRocksDBEvents
 internal import Glibc
-public import Records
+internal import MartletCRocksDBEvents
+public import MartletRecords
 
 /// Finding out what is wrong with backups.
 extension BackupFolder {

@@ -1,6 +1,6 @@
-internal import CRocksDBEvents
-internal import Essentials
 internal import Glibc
+internal import MartletCRocksDBEvents
+internal import MartletEssentials
 
 /// One state of a database, in a `BackupFolder`.
 public struct Backup: Equatable, Sendable {

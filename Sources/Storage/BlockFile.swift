@@ -1,6 +1,6 @@
-internal import CRocksDBEvents
-internal import Essentials
 internal import Glibc
+internal import MartletCRocksDBEvents
+internal import MartletEssentials
 
 /// Where a block lies in an SST file. The size excludes its trailer.
 struct BlockHandle: Equatable {

@@ -1,6 +1,6 @@
-internal import CRocksDBEvents
 internal import Glibc
-public import Records
+internal import MartletCRocksDBEvents
+public import MartletRecords
 
 /// Neighbouring data blocks of one SST file that cannot be read, or its index block.
 public struct DamagedBlocks: Sendable, Hashable {

@@ -1,6 +1,6 @@
-internal import Essentials
 internal import Glibc
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// Makes a database that cannot be opened one that can, with what is readable of it.
 ///

@@ -1,6 +1,6 @@
-internal import CLinux
 internal import Glibc
-internal import Records
+internal import MartletCLinux
+internal import MartletRecords
 
 /// Reads and renews the file `identity`: see `DirectoryStamp`.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// The version of everything Martlet itself encodes in a database: keys, records, facts.
 ///

@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// Chooses the SST file whose key range is worth compacting, from estimates of each file's garbage.
 ///

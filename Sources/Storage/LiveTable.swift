@@ -1,5 +1,5 @@
-internal import CRocksDB
-internal import Records
+internal import MartletCRocksDB
+internal import MartletRecords
 
 /// An SST file that an open database consists of.
 struct LiveTable: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 
 /// One file of RocksDB's write-ahead log, as the file system shows it.
 struct LogFile: Hashable {

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 internal import Synchronization
 
 /// What a database's log consisted of when it was looked at last: kept beside it, since a log does

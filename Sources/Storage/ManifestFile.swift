@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 
 /// The database's list of its tables, as the file system shows it: a log of changes, in blocks like
 /// the write-ahead log's (`LogWalk`).

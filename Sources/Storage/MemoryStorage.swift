@@ -1,5 +1,5 @@
-internal import Essentials
-public import Records
+internal import MartletEssentials
+public import MartletRecords
 internal import Synchronization
 
 /// A storage in memory that behaves as `RocksDBStorage` does, for tests and simulations.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// An SST file read without RocksDB, whose `SstFileReader` hides deletions and sequence numbers and
 /// gives up on a file whose footer or index is damaged.

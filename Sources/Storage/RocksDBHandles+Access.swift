@@ -1,5 +1,5 @@
-internal import CRocksDB
-internal import Records
+internal import MartletCRocksDB
+internal import MartletRecords
 
 extension RocksDBHandles {
     func read(

@@ -1,5 +1,5 @@
-internal import CRocksDB
-internal import Records
+internal import MartletCRocksDB
+internal import MartletRecords
 
 /// Opening a database in spite of what it lacks: for `DatabaseRecovery`, and for no other use.
 extension RocksDBHandles {

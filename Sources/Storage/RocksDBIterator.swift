@@ -1,6 +1,6 @@
-internal import CRocksDB
-internal import CRocksDBEvents
-internal import Records
+internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
+internal import MartletRecords
 
 /// A walk over a range of one family, over the state of the moment it was made.
 ///

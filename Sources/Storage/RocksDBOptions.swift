@@ -1,6 +1,6 @@
-internal import CRocksDB
-internal import CRocksDBEvents
-internal import Records
+internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
+internal import MartletRecords
 
 /// The options of a database and of its families, with their reasons.
 ///

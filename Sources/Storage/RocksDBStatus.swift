@@ -1,7 +1,7 @@
 // The one place where RocksDB's errors become ours. Its C API reports a status as a string that
 // begins with the status' class ("Corruption: …", `util/status.cc`), allocated for us to free.
 
-internal import CRocksDB
+internal import MartletCRocksDB
 
 /// The out-parameter of a call into RocksDB: nil after success.
 typealias StatusPointer = UnsafeMutablePointer<CChar>?

@@ -1,7 +1,7 @@
-internal import CRocksDB
-internal import CRocksDBEvents
 internal import Glibc
-public import Records
+internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
+public import MartletRecords
 internal import Synchronization
 
 extension RocksDBStorage {

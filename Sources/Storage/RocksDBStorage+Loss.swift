@@ -1,5 +1,5 @@
-internal import CRocksDBEvents
-internal import Records
+internal import MartletCRocksDBEvents
+internal import MartletRecords
 
 /// What would be lost if corrupt blocks were dropped or left behind.
 extension RocksDBStorage {

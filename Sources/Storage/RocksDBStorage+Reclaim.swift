@@ -1,5 +1,5 @@
-internal import CRocksDB
-public import Records
+internal import MartletCRocksDB
+public import MartletRecords
 
 extension RocksDBStorage {
     /// Rewrites a range by a manual compaction.

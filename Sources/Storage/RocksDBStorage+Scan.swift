@@ -1,4 +1,4 @@
-public import Records
+public import MartletRecords
 
 extension RocksDBStorage {
     /// How many bytes a scrub reads between two calls of `progress`.

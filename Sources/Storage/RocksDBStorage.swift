@@ -1,7 +1,7 @@
-internal import CRocksDB
-internal import CRocksDBEvents
-internal import Essentials
-public import Records
+internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
+internal import MartletEssentials
+public import MartletRecords
 internal import Synchronization
 
 /// The storage of a running node: one RocksDB database.

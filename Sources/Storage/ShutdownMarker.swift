@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// Says whether the last run of this node ended in order.
 ///

@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 internal import Synchronization
 
 /// Gives back the disk space of deleted, flushed, expired and overwritten records.

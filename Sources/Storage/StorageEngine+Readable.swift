@@ -1,4 +1,4 @@
-public import Records
+public import MartletRecords
 
 extension StorageEngine {
     /// Scans like `scan`, and goes on past what cannot be read. `skipped` is told between which

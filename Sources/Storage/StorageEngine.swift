@@ -1,4 +1,4 @@
-public import Records
+public import MartletRecords
 
 /// A durable, ordered map from bytes to bytes in a few families, written by atomic batches.
 ///

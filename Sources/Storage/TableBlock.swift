@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// One entry of an SST file, as RocksDB stores it.
 struct TableEntry: Equatable {

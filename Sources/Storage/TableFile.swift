@@ -1,8 +1,8 @@
-internal import CRocksDB
-internal import CRocksDBEvents
-internal import Essentials
 internal import Glibc
-internal import Records
+internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
+internal import MartletEssentials
+internal import MartletRecords
 
 /// One SST file of a database.
 struct TableFile {

@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// An SST file that takes part in a salvage, and how far it has been read.
 final class SalvageSource {

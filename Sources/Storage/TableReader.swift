@@ -1,5 +1,5 @@
-internal import CRocksDBEvents
 internal import Glibc
+internal import MartletCRocksDBEvents
 
 /// Reads one table file by itself, whether it is part of an open database or not.
 @safe struct TableReader: ~Copyable {

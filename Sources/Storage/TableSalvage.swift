@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// Writes what the SST files in "set-aside" hold of one family into the recovered database.
 ///

@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 
 /// When operations are due in the open loop, decided before anything is sent.
 ///

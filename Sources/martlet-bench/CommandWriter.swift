@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Writes operations as Redis commands, from parts that are encoded beforehand.
 struct CommandWriter: Sendable {

@@ -1,6 +1,6 @@
-internal import Essentials
 internal import MartletClient
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// One of the users that a driver simulates, with its connections. Confined to its loop.
 protocol Client: AnyObject {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// A client of etcd: one connection, with as many calls at once as the pipeline is deep. Confined
 /// to its loop.

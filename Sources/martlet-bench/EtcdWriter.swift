@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Writes operations as calls of etcd's API, version 3: gRPC in HTTP/2 frames.
 ///

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 typealias Failure = CommandLineTool.Failure
 typealias ExitStatus = CommandLineTool.ExitStatus

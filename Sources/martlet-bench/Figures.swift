@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Measures as people read them.
 extension Figures {

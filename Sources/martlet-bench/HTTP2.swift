@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The parts of HTTP/2 (RFC 9113) that calls of gRPC need.
 ///

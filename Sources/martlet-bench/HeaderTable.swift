@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Finds `grpc-status` in the headers of responses: HPACK (RFC 7541), as far as that needs it.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What was measured in one second of a run: a fault shows in the seconds that it lasts, and hardly
 /// in the figures of a whole run.

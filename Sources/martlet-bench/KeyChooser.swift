@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Which keys are asked for, and how often.
 enum KeyDistribution: String, CaseIterable, Sendable {

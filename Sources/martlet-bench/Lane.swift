@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 
 /// One connection of a client to a Redis server: sends commands, and hands every reply to the
 /// client with the operation that it belongs to. Reconnects by itself. Confined to its loop.

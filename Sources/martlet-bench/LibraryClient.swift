@@ -1,6 +1,6 @@
-internal import Essentials
 internal import MartletClient
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// One caller of MartletClient: a task that makes a call, or sends a pipeline, and then the next.
 /// All of a driver share one client, as the tasks of a program would. Confined to its loop.

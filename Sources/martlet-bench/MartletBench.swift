@@ -1,6 +1,6 @@
-internal import Essentials
 internal import Glibc
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Puts load on servers, and measures what they do with it.
 @main struct MartletBench {

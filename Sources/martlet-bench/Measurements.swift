@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a run has counted so far.
 struct Measurements: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// One operation to be made.
 struct Operation: Sendable, Equatable {

@@ -1,5 +1,5 @@
 internal import MartletClient
-internal import Platform
+internal import MartletPlatform
 
 /// One option of the command line. Parser and help are made from this table.
 struct Option: Sendable {

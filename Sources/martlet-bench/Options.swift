@@ -1,6 +1,6 @@
-internal import Essentials
 internal import MartletClient
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// What a run does, as the command line says it.
 struct Options: Sendable {

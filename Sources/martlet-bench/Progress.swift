@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Tells how the run goes, on the standard error: one line that changes on a terminal, else a line
 /// for each second. Belongs to the main thread.

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import HashSlots
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletHashSlots
+internal import MartletPlatform
+internal import MartletRESP
 
 /// A client of Redis servers: one connection, or in a cluster one to every server. Confined to its
 /// loop.

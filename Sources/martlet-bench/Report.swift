@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// What a run has measured, and how it is told.
 struct Report: Sendable {

@@ -1,6 +1,6 @@
-internal import Essentials
 internal import Glibc
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// A whole run: connects, loads, warms up, measures. Belongs to the main thread, which looks at the
 /// drivers now and then; these are on loops of their own.

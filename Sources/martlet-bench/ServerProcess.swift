@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+internal import MartletPlatform
 
 /// What a server's process has used, as the proc file system tells.
 struct ServerProcess: Sendable, Equatable {

@@ -1,5 +1,5 @@
-internal import Platform
-internal import RESP
+internal import MartletPlatform
+internal import MartletRESP
 
 /// Asks a server which server has which slot: CLUSTER SLOTS, and where that is not known, CLUSTER
 /// SHARDS. Confined to its loop.

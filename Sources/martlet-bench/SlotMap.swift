@@ -1,6 +1,6 @@
-internal import HashSlots
-internal import Platform
-internal import RESP
+internal import MartletHashSlots
+internal import MartletPlatform
+internal import MartletRESP
 
 /// Which server has which hash slot, as a cluster tells its clients.
 struct SlotMap: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Makes the values, and knows whether what a server returns is one of them.
 ///

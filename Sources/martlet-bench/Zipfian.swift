@@ -1,5 +1,5 @@
-internal import Essentials
 internal import Glibc
+internal import MartletEssentials
 
 /// Draws ranks so that rank i comes up in proportion to 1 / (i + 1)^theta: few keys get most of the
 /// requests, as in real life.

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Hashing
-internal import Objects
-internal import Platform
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletObjects
+internal import MartletPlatform
 
 // The format of a dump. On disk. Never reorder or reuse.
 //

@@ -1,5 +1,5 @@
-internal import CZlib
-internal import Platform
+internal import MartletCZlib
+internal import MartletPlatform
 
 /// The bytes of a file or pipe that holds dumps, with gzip members decompressed.
 ///
@@ -84,7 +84,7 @@ struct DumpInput {
                 unsafe stream.pointee.avail_in = UInt32(input.count)
                 unsafe stream.pointee.next_out = output.baseAddress
                 unsafe stream.pointee.avail_out = UInt32(output.count)
-                return unsafe CZlib.inflate(stream, Z_NO_FLUSH)
+                return unsafe MartletCZlib.inflate(stream, Z_NO_FLUSH)
             }
         }
         // Z_BUF_ERROR only asks for more input.

@@ -1,5 +1,5 @@
 internal import MartletClient
-internal import Platform
+internal import MartletPlatform
 
 /// Goes through all keys by `SCAN`, whose cursor is a position on the ring: it stays right through
 /// restarts and moves.

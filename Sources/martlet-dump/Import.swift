@@ -1,5 +1,5 @@
 internal import MartletClient
-internal import Platform
+internal import MartletPlatform
 
 /// Makes keys what they are in a dump: under their own dots where the cluster finds that safe, so
 /// that contexts from before cover them, and else by new writes. A page may be written twice.

@@ -1,5 +1,5 @@
 internal import MartletClient
-internal import Platform
+internal import MartletPlatform
 
 extension Martlet {
     /// Long enough for a node that has failed to be noticed.

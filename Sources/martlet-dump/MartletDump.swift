@@ -1,8 +1,8 @@
-internal import Essentials
 internal import Glibc
 internal import MartletBuild
 internal import MartletClient
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 typealias Failure = CommandLineTool.Failure
 

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 struct Options {
     enum Action: String { case export, `import`, list }

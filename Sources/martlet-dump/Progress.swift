@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Counts keys, and says every few seconds how many they are.
 struct Progress {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 internal import Synchronization
 
 /// Lets the engine make each of the deliberate bugs, and sees that a checker finds it.

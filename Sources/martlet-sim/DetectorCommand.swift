@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// `martlet-sim detector`: figures of failure detectors of so many nodes.
 struct DetectorCommand {

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Placement
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// `martlet-sim healing`: what comparing replicas costs in clusters of so many nodes.
 struct HealingCommand {

@@ -1,8 +1,8 @@
-internal import Essentials
 internal import Glibc
 internal import MartletBuild
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// Runs clusters in virtual time, from seeds.
 @main struct MartletSim {

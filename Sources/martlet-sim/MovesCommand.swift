@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// `martlet-sim moves`: what plans cost in a cluster of so many nodes.
 struct MovesCommand {

@@ -1,5 +1,5 @@
-internal import Platform
-internal import Simulator
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// What the program does, as the command line says it.
 struct Options: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// What the program writes.
 enum Output {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// Tells how a soak goes, on the standard error: one line that changes on a terminal, else a line
 /// every ten seconds.

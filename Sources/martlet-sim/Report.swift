@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 
 /// What the program says about runs.
 enum Report {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import Simulator
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletSimulator
 internal import Synchronization
 
 /// Runs many seeds, some at once, and gathers what came of them.

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// What the commands that measure parts of a cluster alone have in common.
 enum StudyOptions {

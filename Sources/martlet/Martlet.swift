@@ -1,5 +1,5 @@
-internal import Platform
-internal import Server
+internal import MartletPlatform
+internal import MartletServer
 
 /// The server: `martlet [FILE] [--NAME VALUE]…`.
 @main struct Martlet {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Asks the admin port of a node; every call is one connection and waits for the answer.
 struct AdminClient {

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+internal import MartletPlatform
 
 /// One request and its answer over a blocking socket.
 enum BlockingConnection {

@@ -1,6 +1,6 @@
-internal import Essentials
 internal import MartletBuild
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// One subcommand: what it is called, what it is for, and what it does.
 struct Command: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Shares, sizes and spans as people read them.
 extension Figures {

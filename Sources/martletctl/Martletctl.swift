@@ -1,5 +1,5 @@
 internal import Glibc
-internal import Platform
+internal import MartletPlatform
 
 /// The command line of a Martlet cluster: asks one node's admin port, and prints the answer.
 @main struct Martletctl {

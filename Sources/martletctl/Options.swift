@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// The options that every command takes, wherever they stand, and the words between them.
 struct Options {

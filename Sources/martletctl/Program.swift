@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 typealias Failure = CommandLineTool.Failure
 typealias ExitStatus = CommandLineTool.ExitStatus

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A table for a terminal: columns as wide as they need, numbers to the right.
 struct Table {

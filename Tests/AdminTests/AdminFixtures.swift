@@ -1,9 +1,9 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Synchronization
 
-@testable import Admin
+@testable import MartletAdmin
 
 /// A node that answers the same always, or not at all.
 final class FixedBackend: AdminBackend {

@@ -1,12 +1,12 @@
 import Foundation
-import Platform
+import MartletPlatform
+import MartletTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
-@testable import Admin
-@testable import Logging
-@testable import Settings
+@testable import MartletAdmin
+@testable import MartletLogging
+@testable import MartletSettings
 
 @Suite(.serialized) struct AdminHTTPTests {
     /// Runs a server on a free port for as long as `body` takes.

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Admin
+@testable import MartletAdmin
 
 @Suite struct AdminMetricTests {
     @Test func `the text is Prometheus'`() {

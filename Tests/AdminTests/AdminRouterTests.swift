@@ -1,10 +1,10 @@
-import Essentials
-import TestSupport
+import MartletEssentials
+import MartletTestSupport
 import Testing
 
-@testable import Admin
-@testable import Logging
-@testable import Settings
+@testable import MartletAdmin
+@testable import MartletLogging
+@testable import MartletSettings
 
 @Suite struct AdminRouterTests {
     private let store = ConfigurationStore(Configuration())

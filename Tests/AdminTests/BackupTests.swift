@@ -1,10 +1,10 @@
-import Essentials
-import Logging
-import Settings
-import TestSupport
+import MartletEssentials
+import MartletLogging
+import MartletSettings
+import MartletTestSupport
 import Testing
 
-@testable import Admin
+@testable import MartletAdmin
 
 @Suite struct BackupTests {
     private let sink = MemorySink()

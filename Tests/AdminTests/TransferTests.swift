@@ -1,12 +1,12 @@
-import Essentials
-import Membership
-import Placement
-import TestSupport
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletTestSupport
 import Testing
 
-@testable import Admin
-@testable import Logging
-@testable import Settings
+@testable import MartletAdmin
+@testable import MartletLogging
+@testable import MartletSettings
 
 /// What admins are told of partitions that move, and how they have them move.
 @Suite struct TransferTests {

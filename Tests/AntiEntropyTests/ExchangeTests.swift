@@ -1,5 +1,5 @@
-import AntiEntropy
-import Essentials
+import MartletAntiEntropy
+import MartletEssentials
 import Testing
 
 /// Two trees, and nothing else.

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import AntiEntropy
+@testable import MartletAntiEntropy
 
 @Suite struct KeyDigestTests {
     private typealias Key = (key: UInt64, state: UInt64, events: UInt64)

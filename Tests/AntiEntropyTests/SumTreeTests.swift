@@ -1,7 +1,7 @@
-import AntiEntropy
-import Essentials
-import Placement
-import Records
+import MartletAntiEntropy
+import MartletEssentials
+import MartletPlacement
+import MartletRecords
 import Testing
 
 @Suite struct SumTreeTests {

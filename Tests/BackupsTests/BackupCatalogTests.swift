@@ -1,5 +1,5 @@
-import Backups
-import Essentials
+import MartletBackups
+import MartletEssentials
 import Testing
 
 @Suite struct BackupCatalogTests {

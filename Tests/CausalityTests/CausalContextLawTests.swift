@@ -1,5 +1,5 @@
-import Causality
-import Essentials
+import MartletCausality
+import MartletEssentials
 import Testing
 
 /// A context is a set of dots, whatever its representation.

@@ -1,5 +1,5 @@
-import Causality
-import Essentials
+import MartletCausality
+import MartletEssentials
 import Testing
 
 @Suite struct CausalContextTests {

@@ -1,5 +1,5 @@
-import Causality
-import Essentials
+import MartletCausality
+import MartletEssentials
 
 /// Contexts as they are meant: plain sets of dots.
 enum DotSets {

@@ -1,6 +1,6 @@
 import Foundation
-import Histories
-import RESP
+import MartletHistories
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

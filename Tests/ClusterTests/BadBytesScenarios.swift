@@ -1,7 +1,7 @@
-import PeerProtocol
+import MartletPeerProtocol
 import Testing
 
-@testable import RESP
+@testable import MartletRESP
 
 extension ClusterScenarios {
     /// Whatever comes in at any port, the node goes on serving, in bounded memory.

@@ -1,6 +1,6 @@
 import MartletClient
-import RESP
-import TestSupport
+import MartletRESP
+import MartletTestSupport
 import Testing
 
 extension ClusterScenarios {

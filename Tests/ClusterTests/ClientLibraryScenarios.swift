@@ -1,8 +1,8 @@
-import Histories
 import MartletClient
-import RESP
+import MartletHistories
+import MartletRESP
+import MartletTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
 extension ClusterScenarios {

@@ -1,6 +1,6 @@
 import Foundation
 import MartletClient
-import RESP
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

@@ -1,5 +1,5 @@
 import Foundation
-import RESP
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

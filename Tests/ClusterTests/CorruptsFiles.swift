@@ -1,5 +1,5 @@
 import Foundation
-import RESP
+import MartletRESP
 import Testing
 
 private let allKeys = (0..<1000).map { "key:\($0)" }

@@ -1,8 +1,8 @@
-import Essentials
 import Foundation
-import Hashing
-import Histories
-import RESP
+import MartletEssentials
+import MartletHashing
+import MartletHistories
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

@@ -1,7 +1,7 @@
-import Essentials
 import Foundation
-import Hashing
-import RESP
+import MartletEssentials
+import MartletHashing
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

@@ -1,5 +1,5 @@
-import Essentials
-import Histories
+import MartletEssentials
+import MartletHistories
 import Testing
 
 extension ClusterScenarios {

@@ -1,5 +1,5 @@
 import Glibc
-import RESP
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

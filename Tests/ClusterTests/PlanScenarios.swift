@@ -1,7 +1,7 @@
-import Essentials
 import Foundation
-import Histories
-import RESP
+import MartletEssentials
+import MartletHistories
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

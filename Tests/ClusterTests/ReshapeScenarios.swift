@@ -1,6 +1,6 @@
-import Essentials
-import Histories
-import RESP
+import MartletEssentials
+import MartletHistories
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

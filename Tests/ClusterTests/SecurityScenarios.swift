@@ -1,7 +1,7 @@
 import Glibc
-import PeerProtocol
-import RESP
-import TestSupport
+import MartletPeerProtocol
+import MartletRESP
+import MartletTestSupport
 import Testing
 
 extension ClusterScenarios {

@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 import Testing
 
 extension ClusterScenarios {

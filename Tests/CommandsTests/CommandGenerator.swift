@@ -1,4 +1,4 @@
-import Essentials
+import MartletEssentials
 
 /// Draws commands of one family, right ones and wrong ones.
 struct CommandGenerator {

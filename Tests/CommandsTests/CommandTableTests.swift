@@ -1,6 +1,6 @@
-import Commands
-import Placement
-import RESP
+import MartletCommands
+import MartletPlacement
+import MartletRESP
 import Testing
 
 @Suite struct CommandTableTests {

@@ -1,7 +1,7 @@
-import Commands
-import Essentials
 import Foundation
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletRESP
 import Testing
 
 /// The same commands to the evaluator and to a real Redis: the answers must be the same bytes.

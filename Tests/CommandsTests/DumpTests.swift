@@ -1,9 +1,9 @@
-import Essentials
-import Objects
-import RESP
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Commands
+@testable import MartletCommands
 
 @Suite struct DumpTests {
     private static let values: [[UInt8]] = [

@@ -1,6 +1,6 @@
-import Commands
-import Essentials
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletRESP
 import Testing
 
 @Suite struct GlobTests {

@@ -1,7 +1,7 @@
-import Commands
-import Essentials
-import Objects
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 
 /// The simplest store that the evaluator can run on: a dictionary, one copy, no causality.
 struct ModelStore {

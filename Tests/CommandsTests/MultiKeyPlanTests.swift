@@ -1,7 +1,7 @@
-import Commands
-import Essentials
-import Objects
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
 @Suite struct MultiKeyPlanTests {

@@ -1,8 +1,8 @@
 import Foundation
 import Glibc
-import RESP
+import MartletRESP
+import MartletTestSupport
 import Synchronization
-import TestSupport
 
 /// A real Redis on a loopback port of its own, to compare answers with.
 final class RedisOracle: Sendable {

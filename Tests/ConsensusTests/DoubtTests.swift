@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Nodes whose disks were put back to an earlier state.
 @Suite struct DoubtTests {

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Who votes, and how one electorate becomes another.
 @Suite struct ElectorateTests {

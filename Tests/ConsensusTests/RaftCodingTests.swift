@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Formats on disk and on the wire: these bytes must stay as they are.
 @Suite struct RaftCodingTests {

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// The ways in which implementations of Raft have gone wrong, one by one.
 @Suite struct RaftRuleTests {

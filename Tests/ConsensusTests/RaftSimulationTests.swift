@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Raft over a network that loses, doubles, delays, reorders and cuts, on disks that are slow and
 /// forget what they had not finished, with nodes that come and go; then over one that works again.

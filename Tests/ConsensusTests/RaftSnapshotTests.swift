@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Compaction, and nodes that were away for longer than the log reaches back.
 @Suite struct RaftSnapshotTests {

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Voters that go: until their going is committed they are needed, and not for a moment longer.
 @Suite struct RemovedVoterTests {

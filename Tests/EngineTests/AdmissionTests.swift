@@ -1,9 +1,9 @@
-import PeerProtocol
-import RESP
-import Records
+import MartletPeerProtocol
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct DelayGateTests {
     private static let ms: UInt64 = 1_000_000

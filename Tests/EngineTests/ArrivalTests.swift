@@ -1,11 +1,11 @@
-import Causality
-import Essentials
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// A chunk of hints that comes to a node whose background work has little to spend.
 @Suite struct ArrivalTests {
@@ -14,7 +14,8 @@ import Testing
     private func chunk(id: UInt64) -> PeerMessage {
         let entries = (0..<Self.count).map { index in
             let dot = Dot(
-                actor: Causality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1)
+                actor: MartletCausality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1
+            )
             var object = Object()
             object.write(
                 .assign(Array("v".utf8), deadline: .remove), dot: dot, stamp: .zero, nowMs: 0)

@@ -1,11 +1,11 @@
-import Commands
-import Essentials
-import RESP
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// `DCALL` on five simulated nodes.
 @Suite struct CallTests {

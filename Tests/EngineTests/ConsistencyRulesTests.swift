@@ -1,8 +1,8 @@
-import Commands
-import Engine
-import Essentials
-import Membership
-import Placement
+import MartletCommands
+import MartletEngine
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Testing
 
 /// Who goes before whom: command, connection, keyspace, settings.

@@ -1,8 +1,8 @@
-import RESP
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Commands of one connection behind an overwrite that may yet have to remove something.
 @Suite struct ContestOrderTests {

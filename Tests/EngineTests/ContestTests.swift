@@ -1,13 +1,13 @@
-import Causality
-import Commands
-import Essentials
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import RESP
+@testable import MartletEngine
+@testable import MartletRESP
 
 /// Commands that wait behind an overwrite.
 @Suite struct ContestTests {

@@ -1,11 +1,11 @@
-import Causality
-import Essentials
-import Objects
-import RESP
+import MartletCausality
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 @Suite struct ContextTokenTests {
     private let key = Array("key".utf8)

@@ -1,8 +1,8 @@
-import Essentials
-import RESP
+import MartletEssentials
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// Adding up what members tell of their keys.
 @Suite struct CountRoundTests {

@@ -1,15 +1,15 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import RESP
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletRESP
+@testable import MartletSimulator
 
 /// A copy that the disk does not give is one that has not answered.
 @Suite struct DamagedCopyTests {

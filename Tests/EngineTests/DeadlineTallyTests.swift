@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct DeadlineTallyTests {
     @Test func `a deadline that is near is told apart to a thirtieth`() {

@@ -1,10 +1,10 @@
-import Commands
-import Essentials
-import Objects
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// A request ends by its own time-out, whatever it waits for: replicas that never answer, other
 /// requests on its key, or both, one after the other.
@@ -84,7 +84,7 @@ import Testing
     @Test func `a write behind a read of its own client goes on when that has timed out`() throws {
         var replica = try makeReplica()
         replica.request("k", client: 2, r: 3, timeoutMs: 100)
-        let write = Commands.Operation.set(Array("v".utf8), SetOptions())
+        let write = MartletCommands.Operation.set(Array("v".utf8), SetOptions())
         replica.request("k", write, client: 2, timeoutMs: 100)
         replica.request("k", client: 3, r: 3, timeoutMs: Self.hourMs)
         #expect(replica.stored == 0)
@@ -98,7 +98,7 @@ import Testing
 
     @Test func `nothing outlives its patience, in whatever order things come`() throws {
         var replica = try makeReplica()
-        let write = Commands.Operation.set(Array("v".utf8), SetOptions())
+        let write = MartletCommands.Operation.set(Array("v".utf8), SetOptions())
         let operations = [.get, .increment(1), write, .delete]
         for client in 0..<400 as Range<UInt64> {
             let operation = operations[Int(client / 3 % 4)]

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct DeadlineWheelTests {
     private static let tickNs: UInt64 = 10_000_000

@@ -1,12 +1,12 @@
-import Essentials
-import Objects
-import RESP
-import Records
+import MartletEssentials
+import MartletObjects
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletPeerProtocol
+@testable import MartletSimulator
 
 /// Asking all replicas of a key what they hold.
 @Suite struct DescriptionTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Simulator
+@testable import MartletSimulator
 
 /// Many failure detectors together, in virtual time. `martlet-sim detector` prints the same figures
 /// for as many nodes as one likes.

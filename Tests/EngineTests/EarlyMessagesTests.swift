@@ -1,8 +1,8 @@
-import Essentials
-import PeerProtocol
+import MartletEssentials
+import MartletPeerProtocol
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// What waits for a later topology.
 @Suite struct EarlyMessagesTests {

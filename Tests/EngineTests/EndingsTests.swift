@@ -1,9 +1,9 @@
-import Commands
-import Essentials
-import Membership
+import MartletCommands
+import MartletEssentials
+import MartletMembership
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// What ends in one moment, however much, is carried out in parts: each pass does so much of it and
 /// no more, and a later one goes on.

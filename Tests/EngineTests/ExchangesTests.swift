@@ -1,13 +1,13 @@
-import AntiEntropy
-import Essentials
-import Membership
-import PeerProtocol
-import Placement
-import Records
+import MartletAntiEntropy
+import MartletEssentials
+import MartletMembership
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Comparing partitions with a replica whose answers the test gives.
 @Suite struct ExchangesTests {

@@ -1,11 +1,11 @@
-import Commands
-import Essentials
-import Membership
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What failure detectors do for requests: whole nodes in virtual time, with detectors.
 ///

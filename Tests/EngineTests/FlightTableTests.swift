@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 extension Int: InFlight {}
 

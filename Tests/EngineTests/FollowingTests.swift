@@ -1,10 +1,10 @@
-import Commands
-import Essentials
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
+@testable import MartletEngine
+@testable import MartletPeerProtocol
 
 /// Reads that are answered with the write before them.
 @Suite struct FollowingTests {

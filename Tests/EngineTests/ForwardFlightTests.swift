@@ -1,9 +1,9 @@
-import Commands
-import Essentials
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct ForwardFlightTests {
     /// Else a third node would be asked while the second try goes on: the command would run twice.

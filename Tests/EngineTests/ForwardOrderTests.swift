@@ -1,14 +1,14 @@
-import Commands
-import Essentials
-import Membership
-import Placement
-import RESP
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletPeerProtocol
+@testable import MartletSimulator
 
 /// Commands of one connection on one key, through a node that does not hold it.
 @Suite struct ForwardOrderTests {
@@ -204,7 +204,7 @@ import Testing
                 let partition = table.partitioning.partition(of: position)
                 return table.place(of: NodeNumber(rawValue: 1), in: partition) == nil
             })
-        let operations: [Commands.Operation] = [.get, .size, .set([1], .plain), .exists]
+        let operations: [MartletCommands.Operation] = [.get, .size, .set([1], .plain), .exists]
         for operation in operations {
             replica.apply(
                 .requested(

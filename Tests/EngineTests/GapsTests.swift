@@ -1,13 +1,13 @@
-import Commands
-import Essentials
-import Membership
-import PeerProtocol
-import Placement
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import RESP
+@testable import MartletEngine
+@testable import MartletRESP
 
 /// A replica that has lost data says nothing of what it may have had.
 @Suite struct GapsTests {

@@ -1,11 +1,11 @@
-import Causality
-import Commands
-import Essentials
-import Objects
-import RESP
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// Commands on large values, of which a pass of the loop carries out a few.
 @Suite struct HeavyWorkTests {
@@ -122,7 +122,9 @@ import Testing
         var object = Object()
         object.write(
             .assign([UInt8](repeating: 1, count: Self.size), deadline: .remove),
-            dot: Dot(actor: Causality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1),
+            dot: Dot(
+                actor: MartletCausality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1
+            ),
             stamp: .zero, nowMs: 0)
         for _ in 0..<200 { replica.request("large", .get, timeoutMs: 1000) }
         replica.load(object.encoded())

@@ -1,13 +1,13 @@
-import Commands
-import Essentials
-import Membership
-import Placement
-import RESP
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Whom reads ask, and what becomes of them when a replica is slow or stands still.
 @Suite struct HedgingTests {

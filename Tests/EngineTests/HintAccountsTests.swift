@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct HintAccountsTests {
     private static let one = NodeNumber(rawValue: 1)

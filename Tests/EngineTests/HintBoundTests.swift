@@ -1,13 +1,13 @@
-import Causality
-import Commands
-import Essentials
-import Objects
-import PeerProtocol
-import Placement
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// What waits for the disk on behalf of nodes that are away is bounded, however slow it is.
 @Suite struct HintBoundTests {

@@ -1,9 +1,9 @@
-import Essentials
-import Objects
-import Records
+import MartletEssentials
+import MartletObjects
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct HintCacheTests {
     private let target = NodeNumber(rawValue: 3)

@@ -1,13 +1,13 @@
-import Causality
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What the bound drops in the batch that stores it counts for nobody.
 @Suite struct HintDropTests {

@@ -1,9 +1,9 @@
-import Essentials
-import Placement
-import Records
+import MartletEssentials
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct HintRecordTests {
     private static let key = ObjectKey(

@@ -1,12 +1,12 @@
-import Causality
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// Whom hints go to when the node they were kept for is no longer what it was.
 @Suite struct HintTargetTests {

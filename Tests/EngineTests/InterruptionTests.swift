@@ -1,13 +1,13 @@
-import Commands
-import Essentials
-import Membership
-import PeerProtocol
-import RESP
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPeerProtocol
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What becomes of commands under way when somebody flushes.
 @Suite struct InterruptionTests {

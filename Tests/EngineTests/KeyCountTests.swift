@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct KeyCountTests {
     private func count(_ counted: Int, change: Int, of held: Int, seen: Int) -> KeyCount {

@@ -1,12 +1,12 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import RESP
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// No run continues what another may have begun, whatever its directory and its clock say.
 @Suite struct LifeTests {

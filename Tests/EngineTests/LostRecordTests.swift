@@ -1,15 +1,15 @@
-import AntiEntropy
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Placement
-import Records
+import MartletAntiEntropy
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// A record that the disk has lost while its object is still cached.
 @Suite struct LostRecordTests {

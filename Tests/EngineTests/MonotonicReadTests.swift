@@ -1,12 +1,12 @@
-import Causality
-import Commands
-import Essentials
-import Objects
-import RESP
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletObjects
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A failed write that was seen by a quorum read is seen by all that begin after it: reads are
 /// monotonic whoever makes them, wherever, and whatever fails meanwhile.

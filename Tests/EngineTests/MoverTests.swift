@@ -1,12 +1,12 @@
-import Essentials
-import Membership
-import Placement
-import RESP
-import Records
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Which keys are copied, how, and which are deleted afterwards.
 @Suite struct MoverTests {

@@ -1,11 +1,11 @@
-import Causality
-import Essentials
-import Objects
-import Placement
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletObjects
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct ObjectCacheTests {
     private func key(_ number: Int) -> ObjectKey { ObjectKey(Array("key\(number)".utf8)) }

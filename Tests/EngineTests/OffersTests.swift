@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct OffersTests {
     private static let second: UInt64 = 1_000_000_000

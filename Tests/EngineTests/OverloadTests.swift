@@ -1,9 +1,9 @@
-import Commands
-import RESP
+import MartletCommands
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Bounds on what one shard has under way.
 @Suite struct OverloadTests {

@@ -1,17 +1,17 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Placement
-import RESP
-import Records
-import Replication
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import MartletReplication
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Each owner of a shard's state without a data plane: with a scope, and what it is handed.
 @Suite struct OwnerTests {
@@ -42,7 +42,7 @@ import Testing
 
     private enum Failure: Error { case unexpected }
 
-    private func arrival(_ operation: Commands.Operation, on key: ObjectKey) -> Arrival {
+    private func arrival(_ operation: MartletCommands.Operation, on key: ObjectKey) -> Arrival {
         let request = Request(
             origin: .client(1), key: key, operation: operation,
             consistency: Consistency(r: 2, w: 2, timeoutMs: 1000),

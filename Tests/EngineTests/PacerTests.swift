@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// A shard under a made-up load, which background work makes slower: what a pass of its loop does
 /// of it, the commands of that pass wait for.

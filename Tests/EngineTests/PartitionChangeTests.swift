@@ -1,15 +1,15 @@
-import Commands
-import Essentials
-import Membership
-import Objects
-import Placement
-import RESP
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletPeerProtocol
+@testable import MartletSimulator
 
 /// Others hold a partition from now on, while clients are at work.
 @Suite struct PartitionChangeTests {

@@ -1,8 +1,8 @@
-import RESP
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
+@testable import MartletEngine
+@testable import MartletPeerProtocol
 
 /// Which effects of a pass wait for the disk, and in which order they leave.
 @Suite struct PassTests {

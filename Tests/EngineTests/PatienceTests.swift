@@ -1,12 +1,12 @@
-import Causality
-import Essentials
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import RESP
+@testable import MartletEngine
+@testable import MartletRESP
 
 @Suite struct PatienceTests {
     private let key = PeerKey(ObjectKey(Array("k".utf8)))
@@ -15,7 +15,9 @@ import Testing
         var object = Object()
         object.write(
             .assign(Array("v".utf8), deadline: .remove),
-            dot: Dot(actor: Causality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1),
+            dot: Dot(
+                actor: MartletCausality.Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1
+            ),
             stamp: .zero, nowMs: 0)
         return object.encoded()
     }

@@ -1,16 +1,16 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Placement
-import RESP
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What a purge round proves, and how fast it is.
 @Suite struct PurgeRoundTests {

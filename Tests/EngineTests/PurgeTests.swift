@@ -1,14 +1,14 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import RESP
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What is left of deleted keys goes by proof.
 @Suite struct PurgeTests {

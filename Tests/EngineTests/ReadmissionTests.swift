@@ -1,9 +1,9 @@
-import Consensus
-import Essentials
+import MartletConsensus
+import MartletEssentials
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A node that was admitted and never got the response.
 @Suite struct ReadmissionTests {

@@ -1,10 +1,10 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What is left of a cluster when members leave.
 @Suite struct RemovalTests {

@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct ReplicaPairTests {
     private static let periodNs: UInt64 = 100

@@ -1,11 +1,11 @@
-import Essentials
-import PeerProtocol
-import Placement
-import Replication
+import MartletEssentials
+import MartletPeerProtocol
+import MartletPlacement
+import MartletReplication
 import Testing
 
-@testable import Engine
-@testable import Membership
+@testable import MartletEngine
+@testable import MartletMembership
 
 /// Who keeps, coordinates and answers for the keys of a partition on its way to other replicas.
 @Suite struct ReplicaSetTests {

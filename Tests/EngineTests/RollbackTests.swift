@@ -1,14 +1,14 @@
-import Consensus
-import Essentials
-import Membership
-import Objects
-import Placement
-import RESP
-import Records
+import MartletConsensus
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A restored directory neither loses the cluster's values nor brings purged ones back. Each test
 /// also runs with the injected bug that removes its protection, and must then see the damage.

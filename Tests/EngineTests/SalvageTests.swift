@@ -1,9 +1,9 @@
-import Causality
-import Consensus
-import Engine
-import Essentials
-import Objects
-import Records
+import MartletCausality
+import MartletConsensus
+import MartletEngine
+import MartletEssentials
+import MartletObjects
+import MartletRecords
 import Testing
 
 /// Merging records whose write order is unknown.

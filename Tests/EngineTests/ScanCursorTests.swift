@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 @Suite struct ScanCursorTests {
     @Test func `a scan begins at the first position, with 0`() {

@@ -1,9 +1,9 @@
-import Essentials
-import Placement
-import RESP
+import MartletEssentials
+import MartletPlacement
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// What several replicas say together of which keys there are.
 @Suite struct ScanRoundTests {

@@ -1,11 +1,11 @@
-import Commands
-import Essentials
-import Placement
-import Records
+import MartletCommands
+import MartletEssentials
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A page of a scan does not read where no key is live.
 @Suite struct ScanSkipsTests {

@@ -1,12 +1,12 @@
-import Causality
-import Essentials
-import Objects
-import RESP
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletObjects
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Concurrent values under clients that do as they should not.
 @Suite struct SiblingTests {

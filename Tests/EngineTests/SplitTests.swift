@@ -1,13 +1,13 @@
-import Essentials
-import Membership
-import Objects
-import Placement
-import RESP
-import Records
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Partitions are split while clients are at work, hints wait and members are away.
 @Suite struct SplitTests {

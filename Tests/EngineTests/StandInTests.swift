@@ -1,16 +1,16 @@
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import Placement
-import RESP
-import Records
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletPeerProtocol
+@testable import MartletSimulator
 
 /// A node that coordinates commands on keys whose primaries are all away.
 @Suite struct StandInTests {
@@ -37,7 +37,7 @@ import Testing
 
     private func makeReplica() throws -> Replica { try Replica(options: Self.options) }
 
-    private static let write = Commands.Operation.set([7], .plain)
+    private static let write = MartletCommands.Operation.set([7], .plain)
 
     @Test func `its own hint counts when it is written, not before`() throws {
         var replica = try makeReplica()

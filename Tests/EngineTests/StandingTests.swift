@@ -1,14 +1,14 @@
-import AntiEntropy
-import Commands
-import Essentials
-import Membership
-import Placement
-import RESP
+import MartletAntiEntropy
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
 import Testing
 
-@testable import Engine
-@testable import PeerProtocol
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletPeerProtocol
+@testable import MartletSimulator
 
 /// A node that starts, or has stood still, serves once it knows how far the others are.
 @Suite struct StandingTests {

@@ -1,10 +1,10 @@
-import Commands
-import Essentials
-import Placement
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletPlacement
+import MartletRESP
 import Testing
 
-@testable import Engine
+@testable import MartletEngine
 
 /// `MULTI` … `EXEC` on keys of one slot, at its coordinator.
 @Suite struct TransactionTests {

@@ -1,15 +1,15 @@
-import AntiEntropy
-import Causality
-import Commands
-import Essentials
-import Membership
-import Objects
-import Placement
-import Records
+import MartletAntiEntropy
+import MartletCausality
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Counting what is stored of a partition.
 @Suite struct TreesTests {

@@ -1,13 +1,13 @@
-import Causality
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Records
+import MartletCausality
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletRecords
 import Testing
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A node that does not know what time the members have changes nothing by its own clock.
 @Suite struct UnknownTimeTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Essentials
+@testable import MartletEssentials
 
 @Suite struct FIFOTests {
     @Test(arguments: 0..<20) func `agrees with an array`(seed: Int) {

@@ -1,4 +1,4 @@
-import Essentials
+import MartletEssentials
 import Testing
 
 @Suite struct FiguresTests {

@@ -1,11 +1,11 @@
-import Commands
-import Engine
-import Essentials
-import Objects
-import PeerProtocol
-import Placement
-import RESP
-import Records
+import MartletCommands
+import MartletEngine
+import MartletEssentials
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
 
 /// Seeded nonsense from a peer that has proven itself: a member of another version, with a damaged

@@ -1,4 +1,4 @@
-import PeerProtocol
+import MartletPeerProtocol
 import Testing
 
 /// Seeded bad input for what cuts a peer's stream into frames.

@@ -1,4 +1,4 @@
-import Histories
+import MartletHistories
 import Testing
 
 /// The checker accepts what a correct store may answer, and refuses what a broken one does: each

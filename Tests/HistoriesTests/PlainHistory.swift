@@ -1,4 +1,4 @@
-import Histories
+import MartletHistories
 
 /// Builds histories of plain commands, in words: `SET k 1`, its answer, and when.
 struct PlainHistory {

@@ -1,4 +1,4 @@
-import Histories
+import MartletHistories
 import Testing
 
 /// The judge of plain commands accepts what the store promises and refuses what it must not do:

@@ -1,5 +1,5 @@
-import Essentials
-import Histories
+import MartletEssentials
+import MartletHistories
 import Testing
 
 /// Histories that a register with one copy has made are accepted, however commands overlap; the

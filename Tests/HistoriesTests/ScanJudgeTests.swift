@@ -1,4 +1,4 @@
-import Histories
+import MartletHistories
 import Testing
 
 /// Which keys a scan has to show, and which it must not.

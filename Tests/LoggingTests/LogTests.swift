@@ -1,9 +1,9 @@
-import Essentials
+import MartletEssentials
+import MartletTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
-@testable import Logging
+@testable import MartletLogging
 
 @Suite struct LogTests {
     private let sink = MemorySink()

@@ -1,6 +1,6 @@
-import Commands
-import HashSlots
-import RESP
+import MartletCommands
+import MartletHashSlots
+import MartletRESP
 import Testing
 
 @testable import MartletClient
@@ -48,7 +48,11 @@ import Testing
         let question = ["COMMAND", "GETKEYS"].map { Array($0.utf8) } + words
         if case .array(let keys) = CommandTable.reply(to: .commandGetKeys, question) {
             let slots = keys.map { key in
-                if case .bulk(let bytes) = key { HashSlots.slot(of: bytes) } else { UInt16.max }
+                if case .bulk(let bytes) = key {
+                    MartletHashSlots.slot(of: bytes)
+                } else {
+                    UInt16.max
+                }
             }
             #expect(command.slot.map { slots.contains($0) } == true)
         } else {

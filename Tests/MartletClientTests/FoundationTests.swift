@@ -1,6 +1,6 @@
 import Foundation
 import MartletClientFoundation
-import RESP
+import MartletRESP
 import Testing
 
 @testable import MartletClient

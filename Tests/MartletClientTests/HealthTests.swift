@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 import Testing
 
 @testable import MartletClient
@@ -6,7 +6,8 @@ import Testing
 /// Nodes that fail, come back, are late or say nothing, in virtual time.
 @Suite struct HealthTests {
     /// Makes so many writes, one after the other; returns how many went to node 1.
-    private func share(_ stage: inout Stage, of count: Int, answer: RESP.Reply = .ok) -> Int {
+    private func share(_ stage: inout Stage, of count: Int, answer: MartletRESP.Reply = .ok) -> Int
+    {
         (0..<count).count { _ in
             _ = stage.call("SET", "a", "1")
             let node = stage.busy([1, 2])[0]
@@ -15,7 +16,7 @@ import Testing
         }
     }
 
-    private let cutOff = RESP.Reply.error("NOQUORUM 1 of 2 replicas answered in 9 ms")
+    private let cutOff = MartletRESP.Reply.error("NOQUORUM 1 of 2 replicas answered in 9 ms")
 
     @Test func `a node that fails everything is avoided, longer each time, and forgiven`() {
         var stage = Stage.ready([1, 2])

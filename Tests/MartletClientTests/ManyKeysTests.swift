@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 import Testing
 
 @testable import MartletClient
@@ -91,7 +91,7 @@ private struct Echo: Carrier {
 
     func carry(
         _ command: Command, within timeout: Duration
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         let keys = Command.read(command.bytes).flatMap { $0.dropFirst() }
         guard keys.count <= countMax else { throw ClientError(.disconnected, "closed", .notDone) }
         return .array(keys.map { .bulk($0) })

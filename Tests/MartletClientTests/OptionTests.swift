@@ -1,5 +1,5 @@
-import Commands
-import RESP
+import MartletCommands
+import MartletRESP
 import Testing
 
 @testable import MartletClient

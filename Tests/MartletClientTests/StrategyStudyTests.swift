@@ -1,5 +1,5 @@
-import Essentials
 import Foundation
+import MartletEssentials
 import Testing
 
 @testable import MartletClient

@@ -1,5 +1,5 @@
-import Essentials
-import Membership
+import MartletEssentials
+import MartletMembership
 import Testing
 
 /// Where a node looks for the others.

@@ -1,5 +1,5 @@
-import Essentials
-import Membership
+import MartletEssentials
+import MartletMembership
 
 /// An authority and members with a network between them that a test controls message by message.
 ///

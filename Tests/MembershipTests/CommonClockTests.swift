@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// Clocks of a few machines, whose messages take a time each.
 private struct ClockWorld {

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// The rules of the failure detector, one node at a time: the test is the network and all other
 /// members. How many of them behave together is the simulation's part (`DetectorStudyTests`).

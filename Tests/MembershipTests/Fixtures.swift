@@ -1,6 +1,6 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 
 /// The description of a member as it would run on loopback, told apart by `index`.
 func description(

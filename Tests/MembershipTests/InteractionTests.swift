@@ -1,5 +1,5 @@
-import Essentials
-import Membership
+import MartletEssentials
+import MartletMembership
 import Testing
 
 /// What authority and members do to each other, step by step, as told in `Interactions/*.txt`.

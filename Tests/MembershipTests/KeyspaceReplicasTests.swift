@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// Keyspaces with an n of their own. `Walk` holds each step against the rules, key by key.
 @Suite struct KeyspaceReplicasTests {

@@ -1,6 +1,6 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Testing
 
 @Suite struct TopologyCodingTests {

@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// Partitions go from member to member, step by step, while clients write.
 @Suite struct TopologyMovingTests {

@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// Another number of partitions, or of replicas.
 @Suite struct TopologyReshapingTests {

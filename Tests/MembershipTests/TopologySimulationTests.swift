@@ -1,6 +1,6 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Testing
 
 /// Changes of the topology over a network that loses, duplicates, delays and reorders, with nodes

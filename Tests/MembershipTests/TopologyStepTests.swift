@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// Entries of the log: what one change makes of a topology.
 @Suite struct TopologyStepTests {

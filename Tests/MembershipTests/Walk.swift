@@ -1,8 +1,8 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
-@testable import Membership
+@testable import MartletMembership
 
 /// A cluster on its way. Each step is held against what must be so at any time.
 struct Walk {

@@ -1,5 +1,5 @@
-import Essentials
-import Objects
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// `FixedDecimal` against digits on paper, at the ends of every width that it computes in.

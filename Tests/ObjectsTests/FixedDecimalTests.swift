@@ -1,5 +1,5 @@
-import Essentials
-import Objects
+import MartletEssentials
+import MartletObjects
 import Testing
 
 @Suite struct FixedDecimalTests {

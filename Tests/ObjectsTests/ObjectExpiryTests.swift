@@ -1,6 +1,6 @@
-import Causality
-import Essentials
-import Objects
+import MartletCausality
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// A deadline that has passed, and increments that had not seen it.

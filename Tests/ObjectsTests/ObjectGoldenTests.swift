@@ -1,6 +1,6 @@
-import Causality
-import Essentials
-import Objects
+import MartletCausality
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// Head records as bytes: they are on disks and travel between versions. If one of these fails, the

@@ -1,6 +1,6 @@
-import Causality
-import Essentials
-import Objects
+import MartletCausality
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// Three replicas that write, lift, merge and expire at random, from a seed.

@@ -1,6 +1,6 @@
-import Causality
-import Essentials
-import Objects
+import MartletCausality
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// Replicas whose contexts are cut to very few actors, and that begin new actors often.

@@ -1,6 +1,6 @@
-import Causality
-import Essentials
-import Objects
+import MartletCausality
+import MartletEssentials
+import MartletObjects
 import Testing
 
 /// Replicas of one key by name, for tests that read as scripts.

@@ -1,5 +1,5 @@
-import Essentials
-import PeerProtocol
+import MartletEssentials
+import MartletPeerProtocol
 import Testing
 
 @Suite struct PeerFrameTests {

@@ -1,5 +1,5 @@
-import Essentials
-import PeerProtocol
+import MartletEssentials
+import MartletPeerProtocol
 
 /// Peer messages of every kind, and random ones.
 enum PeerSamples {

@@ -1,5 +1,5 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 
 /// A cluster as an admin sees it, and what an admin does to it, drawn from a seed.
 struct AdminOperations {

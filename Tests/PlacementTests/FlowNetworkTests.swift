@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Placement
+@testable import MartletPlacement
 
 @Suite struct FlowNetworkTests {
     private struct Arc { let tail, head, capacity, cost: Int }

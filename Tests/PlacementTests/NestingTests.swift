@@ -1,5 +1,5 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
 /// The first replicas of each partition, as a placement of their own.

@@ -1,6 +1,6 @@
-import Essentials
-import HashSlots
-import Placement
+import MartletEssentials
+import MartletHashSlots
+import MartletPlacement
 import Testing
 
 @Suite struct PartitioningTests {

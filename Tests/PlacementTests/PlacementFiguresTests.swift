@@ -1,5 +1,5 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
 @Suite struct PlacementFiguresTests {

@@ -1,5 +1,5 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 import Testing
 
 /// The solver's requirements, over what admins do to clusters.

@@ -1,5 +1,5 @@
-import Essentials
-import Placement
+import MartletEssentials
+import MartletPlacement
 
 /// Checks a table against the requirements as `PlacementTable.solve` numbers them, by definitions
 /// of its own: it shares no code with the solver but the figures that it checks.

@@ -1,5 +1,5 @@
-import Essentials
-import HashSlots
+import MartletEssentials
+import MartletHashSlots
 import Testing
 
 @Suite struct SlotTests {

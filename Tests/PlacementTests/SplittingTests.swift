@@ -1,4 +1,4 @@
-import Placement
+import MartletPlacement
 import Testing
 
 @Suite struct SplittingTests {

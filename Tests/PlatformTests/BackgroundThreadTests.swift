@@ -2,7 +2,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Platform
+@testable import MartletPlatform
 
 @Suite struct BackgroundThreadTests {
     private struct Refusal: Error, Equatable {}

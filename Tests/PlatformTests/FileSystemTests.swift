@@ -1,5 +1,5 @@
 import Foundation
-import Platform
+import MartletPlatform
 import Testing
 
 @Suite struct FileSystemTests {

@@ -1,5 +1,5 @@
-import Essentials
-import Platform
+import MartletEssentials
+import MartletPlatform
 import Synchronization
 import Testing
 

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Platform
+@testable import MartletPlatform
 
 @Suite struct OutputQueueTests {
     /// Its period is no power of two, so that a chunk at the wrong place shows.

@@ -1,5 +1,5 @@
 import Glibc
-import Platform
+import MartletPlatform
 import Testing
 
 /// A plain blocking socket: does to a server what `TCPStream` never would.

@@ -1,6 +1,6 @@
 import Dispatch
-import Essentials
-import Platform
+import MartletEssentials
+import MartletPlatform
 import Synchronization
 import Testing
 

@@ -1,5 +1,5 @@
 import Glibc
-import Platform
+import MartletPlatform
 import Testing
 
 @Suite struct TCPListenerTests {

@@ -1,5 +1,5 @@
 import Dispatch
-import Platform
+import MartletPlatform
 import Synchronization
 import Testing
 

@@ -1,8 +1,8 @@
-import Essentials
-import RESP
+import MartletEssentials
+import MartletRESP
 import Testing
 
-@testable import RESP
+@testable import MartletRESP
 
 @Suite struct ReplyScannerTests {
     private func scan(_ text: String) -> ReplyScanner.Result {

@@ -1,5 +1,5 @@
-import Essentials
-import RESP
+import MartletEssentials
+import MartletRESP
 import Testing
 
 @Suite struct ReplyTests {

@@ -1,6 +1,6 @@
-import Essentials
 import Foundation
-import RESP
+import MartletEssentials
+import MartletRESP
 import Testing
 
 /// What a parser made of some bytes.

@@ -1,7 +1,7 @@
-import Essentials
+import MartletEssentials
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 @Suite struct LatencyTailTests {
     @Test func `it says nothing before enough has come`() {

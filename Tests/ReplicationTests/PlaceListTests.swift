@@ -1,4 +1,4 @@
-import Replication
+import MartletReplication
 import Testing
 
 @Suite struct PlaceListTests {

@@ -1,5 +1,5 @@
-import Essentials
-import Replication
+import MartletEssentials
+import MartletReplication
 import Testing
 
 @Suite struct ReadQuorumTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 @Suite struct ReplicaPaceTests {
     private static let us: UInt64 = 1000

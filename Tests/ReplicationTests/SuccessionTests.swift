@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Replication
+@testable import MartletReplication
 
 /// Writes of keys on their way to other replicas: some read from one set of them, and some from
 /// another.

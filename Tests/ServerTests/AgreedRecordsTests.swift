@@ -1,9 +1,9 @@
-import Consensus
-import Essentials
-import Storage
+import MartletConsensus
+import MartletEssentials
+import MartletStorage
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// What a node has agreed on with the others, on its disk.
 @Suite struct AgreedRecordsTests {

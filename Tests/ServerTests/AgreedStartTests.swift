@@ -1,12 +1,12 @@
-import Essentials
 import Foundation
-import RESP
-import Records
-import Storage
-import TestSupport
+import MartletEssentials
+import MartletRESP
+import MartletRecords
+import MartletStorage
+import MartletTestSupport
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 extension ProcessTests {
     /// Nodes whose data directory lacks what they had agreed on with the others.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct DescriptorsTests {
     @Test(arguments: [64, 256, 1024, 4096, 12_048, 1_000_000])

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct JoinRefusalTests {
     @Test func `a join is retried a few times while a member is silent, and for nothing else`() {

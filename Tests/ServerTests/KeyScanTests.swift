@@ -1,15 +1,15 @@
-import Causality
-import Engine
-import Essentials
 import Foundation
-import Objects
-import Placement
-import RESP
-import Records
-import Storage
+import MartletCausality
+import MartletEngine
+import MartletEssentials
+import MartletObjects
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import MartletStorage
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// Which keys a node shows of what lies on its disk.
 @Suite struct KeyScanTests {

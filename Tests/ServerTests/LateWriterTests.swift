@@ -1,10 +1,10 @@
-import Records
-import Storage
+import MartletRecords
+import MartletStorage
+import MartletTestSupport
 import Synchronization
-import TestSupport
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// Batches that wait for the disk.
 @Suite struct LateWriterTests {

@@ -1,9 +1,9 @@
-import Essentials
-import Membership
-import Placement
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct LeftoversTests {
     private func member(_ index: Int) -> MemberDescription {

@@ -1,9 +1,9 @@
-import Engine
-import Essentials
-import Records
+import MartletEngine
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// In which order a shard asks workers for records.
 @Suite struct LoadTurnsTests {

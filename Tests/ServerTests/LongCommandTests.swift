@@ -1,15 +1,15 @@
-import Commands
-import RESP
+import MartletCommands
+import MartletRESP
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// Commands on very many keys, which are begun part by part.
 @Suite struct LongCommandTests {
     private func makeProgress(keys: Int) -> (PendingReplies.PlanProgress, requests: Int) {
         var words = [Array("DEL".utf8)]
         for key in 0..<keys { words.append(Array("\(key)".utf8)) }
-        guard case .plan(var plan) = Commands.Invocation.interpret(arguments: words),
+        guard case .plan(var plan) = MartletCommands.Invocation.interpret(arguments: words),
             case .requests(let requests) = plan.advance(replies: [])
         else { preconditionFailure("DEL of several keys is a plan") }
         let progress = PendingReplies.PlanProgress(plan)

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct MemoryOddsTests {
     private func looks(_ odds: inout MemoryOdds, of count: Int, isFound: Bool) -> Int {

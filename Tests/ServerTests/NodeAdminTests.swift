@@ -1,10 +1,10 @@
-import Essentials
 import Foundation
-import RESP
-import TestSupport
+import MartletEssentials
+import MartletRESP
+import MartletTestSupport
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 extension ProcessTests {
     /// What the admin port of a running node tells, and martletctl with it.

@@ -1,9 +1,9 @@
-import Essentials
 import Foundation
-import TestSupport
+import MartletEssentials
+import MartletTestSupport
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 extension ProcessTests {
     /// What a running node measures.

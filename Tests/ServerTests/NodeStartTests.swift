@@ -1,10 +1,10 @@
-import Essentials
 import Foundation
-import RESP
-import TestSupport
+import MartletEssentials
+import MartletRESP
+import MartletTestSupport
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 extension ProcessTests {
     /// Starts that must not be, ends, and what a running node lets itself be told.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct PeerBacklogTests {
     private func send(_ count: Int, _ backlog: inout PeerBacklog) -> Int {

@@ -1,8 +1,8 @@
-import Essentials
-import PeerProtocol
+import MartletEssentials
+import MartletPeerProtocol
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// Under which numbers members run: who is the one, and who runs beside it.
 @Suite struct PeerLivesTests {

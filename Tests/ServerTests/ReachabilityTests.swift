@@ -1,12 +1,12 @@
-import Essentials
-import Membership
-import Placement
-import Storage
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletStorage
 import Testing
 
-@testable import Admin
-@testable import Server
-@testable import Settings
+@testable import MartletAdmin
+@testable import MartletServer
+@testable import MartletSettings
 
 /// What a node says of itself without asking its loops.
 @Suite struct ReachabilityTests {

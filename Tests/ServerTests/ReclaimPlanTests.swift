@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct ReclaimPlanTests {
     @Test func `each partition is rewritten once in a shortage`() {

@@ -1,9 +1,9 @@
-import Essentials
-import Membership
-import Settings
+import MartletEssentials
+import MartletMembership
+import MartletSettings
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// Nodes that have lost their identity and look it up in the topology.
 @Suite struct ResumingTests {

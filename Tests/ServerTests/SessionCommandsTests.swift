@@ -1,7 +1,7 @@
-import Commands
+import MartletCommands
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct SessionCommandsTests {
     /// Whatever the table of commands lets through to a session must find somebody there.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 @Suite struct SyncPaceTests {
     /// Fsyncs of `group` writes each, one every `us`, and the pause before the next.

@@ -1,7 +1,7 @@
 import Testing
 
-@testable import Platform
-@testable import Server
+@testable import MartletPlatform
+@testable import MartletServer
 
 /// How much of what clients send a pass of the loop begins.
 @Suite struct TurnsTests {

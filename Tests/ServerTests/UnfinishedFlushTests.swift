@@ -1,13 +1,13 @@
-import Consensus
-import Engine
-import Essentials
-import Membership
-import Placement
-import Records
-import Storage
+import MartletConsensus
+import MartletEngine
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRecords
+import MartletStorage
 import Testing
 
-@testable import Server
+@testable import MartletServer
 
 /// A node that ends between hearing of a flush and dropping what it covers.
 @Suite struct UnfinishedFlushTests {

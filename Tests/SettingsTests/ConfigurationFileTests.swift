@@ -1,8 +1,8 @@
-import Placement
-import Platform
+import MartletPlacement
+import MartletPlatform
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct ConfigurationFileTests {
     private func parse(_ text: String) throws(ConfigurationError) -> Configuration {

@@ -1,9 +1,9 @@
 import Foundation
-import Placement
-import Platform
+import MartletPlacement
+import MartletPlatform
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct ConfigurationInvocationTests {
     private func configuration(_ arguments: String...) throws -> Configuration {

@@ -2,7 +2,7 @@ import Foundation
 import Synchronization
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct ConfigurationStoreTests {
     private func complaint(

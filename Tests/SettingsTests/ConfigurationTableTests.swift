@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct ConfigurationTableTests {
     @Test func `names are unique and in kebab case`() {

@@ -1,7 +1,7 @@
-import Platform
+import MartletPlatform
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct ConfigurationTypesTests {
     @Test(arguments: [

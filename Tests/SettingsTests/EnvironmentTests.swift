@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct EnvironmentTests {
     @Test func `every setting has a variable`() throws {

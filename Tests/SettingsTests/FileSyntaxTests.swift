@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 /// Files as people and other programs write them.
 @Suite struct FileSyntaxTests {
@@ -10,6 +10,7 @@ import Testing
         ("password =a", "=a"), ("password =", "="), ("password a:b", "a:b"),
         ("# c\rn 5\rpassword a\r", "a"), ("# c\r\r\npassword a\n\r", "a"),
         ("# c\u{85}password a\u{85}", "a"), ("password a\u{2028}b", "a\u{2028}b"),
+        ("password \"a\u{B}b\u{C}\"\n", "a\u{B}b\u{C}"), ("password a\n# c\u{C}password b\n", "a"),
     ])
     func `separators and line ends`(text: String, password: String) throws {
         #expect(try Folder(["a": text]).start(["@/a"]).current.password == Secret(password))

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 /// A temporary directory of configuration files. `@` in arguments, variables and messages stands
 /// for its path.

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct LoginGuardTests {
     private static let secondNs: UInt64 = 1_000_000_000

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Settings
+@testable import MartletSettings
 
 @Suite struct RecoveryTypeTests {
     @Test func `a start recovers in its own place, or in that of a node`() {

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@testable import Simulator
+@testable import MartletSimulator
 
 /// The article about the simulator has a row for all that it speaks of.
 @Suite struct ArticleTests {

@@ -1,4 +1,4 @@
-import Simulator
+import MartletSimulator
 import Testing
 
 /// What comparing replicas costs does not grow with the cluster.

@@ -1,4 +1,4 @@
-import Simulator
+import MartletSimulator
 import Testing
 
 @Suite struct MoveStudyTests {

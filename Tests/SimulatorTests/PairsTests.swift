@@ -1,7 +1,7 @@
-import Membership
+import MartletMembership
 import Testing
 
-@testable import Simulator
+@testable import MartletSimulator
 
 /// Counting which faults and actions have met.
 @Suite struct PairsTests {

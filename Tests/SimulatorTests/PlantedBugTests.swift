@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Simulator
+@testable import MartletSimulator
 
 /// The checkers find mistakes: those that need few seeds. `martlet-sim --bugs` hunts for all.
 @Suite struct PlantedBugTests {

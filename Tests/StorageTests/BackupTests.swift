@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 @Suite struct BackupTests {
     private func makeBackup(

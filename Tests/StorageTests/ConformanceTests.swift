@@ -1,8 +1,8 @@
-import Essentials
-import Records
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// What every engine must do: each rule runs for RocksDB and for memory.
 @Suite struct ConformanceTests {

@@ -1,9 +1,9 @@
-import Essentials
 import Foundation
-import Records
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Tables with flipped bits under a database that goes on.
 @Suite struct DamageTests {

@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Databases that cannot be opened, and what is left of them.
 @Suite struct DatabaseRecoveryTests {

@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// What is deleted gives its space back without being asked for it.
 @Suite struct DeletionTests {

@@ -1,7 +1,7 @@
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Telling the directory that the last run left from a copy of it.
 @Suite struct DirectoryStampTests {

@@ -1,9 +1,9 @@
 import Foundation
 import Glibc
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Makes the kernel answer a thread's `fdatasync` calls with EIO.
 ///

@@ -1,7 +1,7 @@
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Tables from others must not make writes wait, nor have everything rewritten.
 @Suite struct IngestTests {

@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Damage at which RocksDB's iterator goes on with a good status, or the process aborts.
 @Suite struct LevelDamageTests {

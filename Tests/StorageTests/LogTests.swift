@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// A log that lacks something is refused, whatever RocksDB makes of it; only its end may be torn.
 @Suite struct LogTests {

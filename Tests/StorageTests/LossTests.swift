@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// What a corrupt block still holds or hides.
 @Suite struct LossTests {

@@ -1,7 +1,7 @@
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 @Suite struct MemoryStorageTests {
     @Test func `a power failure loses what was not synced and nothing else`() throws {

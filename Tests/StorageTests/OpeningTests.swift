@@ -1,9 +1,9 @@
-import CRocksDB
 import Foundation
-import Records
+import MartletCRocksDB
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Directories that may not be opened, each with a message that says why.
 @Suite struct OpeningTests {

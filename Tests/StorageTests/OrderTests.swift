@@ -1,7 +1,7 @@
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Keys are compared word by word, and must lie as if that was done byte by byte.
 @Suite struct OrderTests {

@@ -1,8 +1,8 @@
 import Foundation
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// What a database that was damaged, or left in a hurry, does when it is opened again.
 @Suite struct RecoveryTests {

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 @Suite struct SpaceFloorTests {
     let mib: UInt64 = 1 << 20

@@ -1,9 +1,9 @@
-import Essentials
 import Foundation
-import Records
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// Space comes back on a node that takes no more writes. Time is virtual.
 @Suite struct SpaceReclaimerTests {

@@ -1,10 +1,10 @@
-import Causality
-import Engine
-import Essentials
 import Foundation
-import Records
+import MartletCausality
+import MartletEngine
+import MartletEssentials
+import MartletRecords
 
-@testable import Storage
+@testable import MartletStorage
 
 /// A directory of its own for one test, removed at the end.
 final class Scratch {

@@ -1,11 +1,11 @@
-import Causality
-import Engine
-import Essentials
 import Foundation
-import Records
+import MartletCausality
+import MartletEngine
+import MartletEssentials
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 /// What a recovery makes of SST files that the manifest no longer lists.
 @Suite struct TableSalvageTests {

@@ -1,7 +1,7 @@
-import Records
+import MartletRecords
 import Testing
 
-@testable import Storage
+@testable import MartletStorage
 
 @Suite struct WriteBatchTests {
     @Test func `the encoding is RocksDB's`() {

@@ -1,4 +1,4 @@
-public import Logging
+public import MartletLogging
 internal import Synchronization
 
 /// Keeps lines in memory; time and fullness are the test's.

@@ -1,6 +1,6 @@
-import Essentials
-import Platform
-import RESP
+import MartletEssentials
+import MartletPlatform
+import MartletRESP
 import Synchronization
 
 /// A Redis server as far as one test needs it, on a loopback port: answers each command with what

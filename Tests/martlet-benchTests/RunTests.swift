@@ -1,6 +1,6 @@
-import Essentials
-import Platform
-import RESP
+import MartletEssentials
+import MartletPlatform
+import MartletRESP
 import Synchronization
 import Testing
 

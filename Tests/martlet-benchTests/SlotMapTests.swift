@@ -1,5 +1,5 @@
-import Platform
-import RESP
+import MartletPlatform
+import MartletRESP
 import Testing
 
 @testable import martlet_bench

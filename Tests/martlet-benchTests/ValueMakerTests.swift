@@ -1,4 +1,4 @@
-import Essentials
+import MartletEssentials
 import Testing
 
 @testable import martlet_bench

@@ -1,5 +1,5 @@
-import Platform
-import Simulator
+import MartletPlatform
+import MartletSimulator
 import Testing
 
 @testable import martlet_sim

@@ -1,6 +1,6 @@
-import Essentials
 import Foundation
-import Platform
+import MartletEssentials
+import MartletPlatform
 import Testing
 
 @testable import martletctl

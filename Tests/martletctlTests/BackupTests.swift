@@ -1,6 +1,6 @@
-import Backups
-import Essentials
-import Platform
+import MartletBackups
+import MartletEssentials
+import MartletPlatform
 import Testing
 
 @testable import martletctl

@@ -1,5 +1,5 @@
 import Foundation
-import Platform
+import MartletPlatform
 import Synchronization
 
 /// A node's admin port as far as one client can tell: it takes requests one after the other, keeps

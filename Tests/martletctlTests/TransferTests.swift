@@ -1,4 +1,4 @@
-import Platform
+import MartletPlatform
 import Testing
 
 @testable import martletctl

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// The texts of `CLIENT HELP`, `OBJECT HELP` and so on: Redis' own, less what Martlet does not
 /// have.

@@ -1,4 +1,4 @@
-public import RESP
+public import MartletRESP
 
 // `COMMAND` and the `HELP` of every container: what is answered from the table alone.
 

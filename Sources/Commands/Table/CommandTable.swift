@@ -1,5 +1,5 @@
-internal import Essentials
-public import RESP
+internal import MartletEssentials
+public import MartletRESP
 
 /// Every command that Martlet supports. What is not here gets Redis' unknown-command error.
 public enum CommandTable {

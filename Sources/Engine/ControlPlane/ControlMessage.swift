@@ -1,7 +1,7 @@
-public import Consensus
-public import Essentials
-public import Membership
-internal import Placement
+public import MartletConsensus
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
 
 /// What control planes say to each other.
 ///

@@ -1,7 +1,7 @@
-public import Consensus
-public import Essentials
-internal import Hashing
-public import Membership
+public import MartletConsensus
+public import MartletEssentials
+internal import MartletHashing
+public import MartletMembership
 
 // The log of the members, and what it is about: the state machine is the topology, an entry a step
 // to the next one. Up to version 0.1 entries were whole topologies, and are still read.

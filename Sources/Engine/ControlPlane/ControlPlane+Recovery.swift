@@ -1,6 +1,6 @@
-public import Consensus
-internal import Essentials
-public import Membership
+public import MartletConsensus
+internal import MartletEssentials
+public import MartletMembership
 
 // After the loss of a majority of the voters nobody can agree on anything any more. An admin may
 // then go on without those that are lost, and answers for it that they stay away: what they alone

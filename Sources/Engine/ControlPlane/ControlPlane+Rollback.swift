@@ -1,6 +1,6 @@
-internal import Consensus
-internal import Essentials
-internal import Membership
+internal import MartletConsensus
+internal import MartletEssentials
+internal import MartletMembership
 
 /// A directory from the time when its node was the only member, in a cluster that has grown since.
 ///

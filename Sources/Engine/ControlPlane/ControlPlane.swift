@@ -1,6 +1,6 @@
-public import Consensus
-public import Essentials
-public import Membership
+public import MartletConsensus
+public import MartletEssentials
+public import MartletMembership
 
 /// A node's part in what the cluster as a whole agrees on: the topology, who decides about it, who
 /// joins.

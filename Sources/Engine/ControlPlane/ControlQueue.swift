@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The order in which the effects of a control plane are carried out: what `ControlPlane` asks of
 /// whoever drives it, the server and the simulator.

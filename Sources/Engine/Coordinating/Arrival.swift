@@ -1,5 +1,5 @@
-internal import Commands
-internal import Essentials
+internal import MartletCommands
+internal import MartletEssentials
 
 /// A request and when it came: its time-out counts from there, wherever it had to wait.
 struct Arrival: Sendable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What other nodes' monotonic clocks show at least, told by the frames that came from them.
 ///

@@ -1,4 +1,4 @@
-internal import Commands
+internal import MartletCommands
 
 /// Commands behind an overwrite that may yet have to remove something.
 ///

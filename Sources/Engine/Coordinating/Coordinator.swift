@@ -1,11 +1,11 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
 
 /// Carries out commands on keys that this node coordinates, from the moment at which the object is
 /// in memory to the answer.

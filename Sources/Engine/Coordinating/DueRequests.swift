@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Tells the requests of a read whose time is over, or that have nobody left to wait for, from the
 /// others, in their order.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What an answer from a peer, or a deadline, is about: part of every flight's number.
 enum FlightKind: UInt64, Sendable {

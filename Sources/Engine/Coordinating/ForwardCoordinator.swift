@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import PeerProtocol
-internal import RESP
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletReplication
 
 /// Commands on keys that this node does not hold: a replica coordinates them.
 ///

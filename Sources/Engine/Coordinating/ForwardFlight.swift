@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// A command that another node coordinates.
 struct ForwardFlight: InFlight {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// The commands of one connection on one key that other nodes coordinate, in their order.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Which commands were taken from each peer's connection: none is taken twice.
 ///

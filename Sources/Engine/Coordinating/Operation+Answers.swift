@@ -1,4 +1,4 @@
-internal import Commands
+internal import MartletCommands
 
 /// What a coordinator has to know of the answers of commands.
 extension Operation {

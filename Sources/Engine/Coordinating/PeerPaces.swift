@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Placement
-internal import Replication
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletReplication
 
 /// How fast each peer has been answering one kind of request, and what it owes: who is asked, and
 /// when others are asked in its place, rests on it.

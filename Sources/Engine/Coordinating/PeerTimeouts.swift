@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// When each peer was last reported for letting a request time out.
 ///

@@ -1,5 +1,5 @@
-internal import RESP
-internal import Replication
+internal import MartletRESP
+internal import MartletReplication
 
 extension ReadCoordinator {
     /// A read that is over: its requests are the `Coordinator`'s again, and its slot, pinned.

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import Records
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
+internal import MartletReplication
 
 /// A quorum read of one key, and all requests that it serves.
 ///

@@ -1,7 +1,7 @@
-internal import Commands
-internal import Essentials
-internal import Records
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletRecords
+internal import MartletReplication
 
 /// The reads that are under way, how they end, and what their ends tell of the replicas.
 struct ReadTable: Sendable {

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletReplication
 
 /// What a coordinator must not do, and what it says then.
 extension Scope {

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Placement
-internal import RESP
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletReplication
 
 /// The quorum that a write needs, and whether it can be reached.
 extension WriteCoordinator {

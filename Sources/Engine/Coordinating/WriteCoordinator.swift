@@ -1,11 +1,11 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
 
 /// The way of writes made here to the other replicas, until all of these have settled.
 ///

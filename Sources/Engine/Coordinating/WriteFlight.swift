@@ -1,10 +1,10 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import RESP
-internal import Records
-internal import Replication
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
 
 /// A write that was made here and has to reach other replicas. It lives until each of them has
 /// answered or was given up, so that nothing which is missed goes without a hint.

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// What clients are told in more than one place: stable, since they act on it.
 enum ClientError {

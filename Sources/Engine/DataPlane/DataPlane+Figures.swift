@@ -1,7 +1,7 @@
-public import Essentials
-public import Membership
-package import Objects
-public import Records
+public import MartletEssentials
+public import MartletMembership
+package import MartletObjects
+public import MartletRecords
 
 /// What the server asks of a data plane between events, and admins to see of it.
 extension DataPlane {

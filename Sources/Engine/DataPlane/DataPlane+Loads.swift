@@ -1,9 +1,9 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import RESP
-public import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRESP
+public import MartletRecords
 
 /// What waits until its key's object is in memory, and what comes of it.
 extension DataPlane {

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What peers ask of this shard, and what they answer it.
 extension DataPlane {

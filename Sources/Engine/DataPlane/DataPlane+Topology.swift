@@ -1,9 +1,9 @@
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Another topology: who goes on, who begins anew, and what goes.
 ///

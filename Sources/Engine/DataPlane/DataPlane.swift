@@ -1,8 +1,8 @@
-public import Essentials
-public import Membership
-internal import Placement
-internal import RESP
-public import Records
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+public import MartletRecords
 
 /// All that happens to the keys of one shard: coordinating clients' commands, answering peers as a
 /// replica, and the objects in memory.

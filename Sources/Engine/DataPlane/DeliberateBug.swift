@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Causality
-internal import Commands
-internal import Objects
-internal import RESP
-internal import Replication
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletReplication
 
 /// A mistake that the engine makes on purpose, to show that the simulator would find it.
 ///

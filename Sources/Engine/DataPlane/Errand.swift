@@ -1,8 +1,8 @@
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// What one owner of a shard's state leaves to another: the data plane brings it there as soon as
 /// the first has done its part.

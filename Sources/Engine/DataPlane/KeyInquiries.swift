@@ -1,8 +1,8 @@
-public import Essentials
-public import Objects
-public import PeerProtocol
-internal import Placement
-internal import Records
+public import MartletEssentials
+public import MartletObjects
+public import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What each replica of one key holds of it: for an admin who asks where a key lives.
 public struct KeyDescription: Sendable, Equatable {

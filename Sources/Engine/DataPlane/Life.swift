@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// One run of a node: under which number it goes on.
 ///

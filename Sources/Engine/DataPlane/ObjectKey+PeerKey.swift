@@ -1,7 +1,7 @@
-internal import Essentials
-package import PeerProtocol
-internal import Placement
-package import Records
+internal import MartletEssentials
+package import MartletPeerProtocol
+internal import MartletPlacement
+package import MartletRecords
 
 extension PeerKey {
     init(_ key: ObjectKey) { self.init(position: key.position.rawValue, bytes: key.bytes) }

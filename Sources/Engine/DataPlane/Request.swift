@@ -1,10 +1,10 @@
-internal import Causality
-public import Commands
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import RESP
-public import Records
+internal import MartletCausality
+public import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+public import MartletRecords
 
 /// A client's command on one key, as a session hands it over.
 public struct Request: Sendable {

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// What the owners of a shard's state are handed with an event: the time, who can be reached, what
 /// was set, and the list of what is to be done.

@@ -1,8 +1,8 @@
-internal import Commands
-public import Essentials
-public import PeerProtocol
-public import RESP
-public import Records
+internal import MartletCommands
+public import MartletEssentials
+public import MartletPeerProtocol
+public import MartletRESP
+public import MartletRecords
 
 /// What to do, in this order. All `write`s of one pass of the loop form one batch, numbered by
 /// `closeBatch`.

@@ -1,10 +1,10 @@
-public import AntiEntropy
-internal import Commands
-public import Essentials
-public import Membership
-public import PeerProtocol
-public import Placement
-public import Records
+public import MartletAntiEntropy
+internal import MartletCommands
+public import MartletEssentials
+public import MartletMembership
+public import MartletPeerProtocol
+public import MartletPlacement
+public import MartletRecords
 
 /// What happens to a shard: see `DataPlane`.
 public enum ShardEvent: Sendable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What a shard is told once.
 public struct ShardSettings: Sendable {

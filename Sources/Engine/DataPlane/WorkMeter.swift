@@ -1,4 +1,4 @@
-internal import Commands
+internal import MartletCommands
 
 /// In bytes.
 package struct HeavyWorkBounds: Sendable {

@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// Reading own records in the background, a chunk at a time.
 extension Scope {

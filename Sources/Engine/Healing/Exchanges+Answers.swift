@@ -1,7 +1,7 @@
-internal import AntiEntropy
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// What another replica asks this one, and which pair it is.
 extension Exchanges {

@@ -1,6 +1,6 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// What is known of pairs, and what keeps them from being compared.
 extension Exchanges {

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A partition on its way that this node looks over, as the one who gets it, or gives it up.
 struct Filling: Sendable {

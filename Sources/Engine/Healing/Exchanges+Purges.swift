@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// A replica that has purged more than this one, and up to which cut.
 struct Lead: Sendable, Equatable {

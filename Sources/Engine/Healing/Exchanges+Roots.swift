@@ -1,7 +1,7 @@
-internal import AntiEntropy
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Partitions whose roots another replica was asked about, all in one message.
 struct RootRound: Sendable {

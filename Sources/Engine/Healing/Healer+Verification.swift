@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Verifying a directory that may be old: opening and closing `Gaps`, and driving `Freshness`.
 extension Healer {

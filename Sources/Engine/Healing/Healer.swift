@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// All that replicas do for each other without a client: comparing what they hold, catching up with
 /// what was purged, and deleting by proof.

@@ -1,9 +1,9 @@
-package import AntiEntropy
-package import Causality
-public import Essentials
-public import Membership
-internal import PeerProtocol
-public import Placement
+package import MartletAntiEntropy
+package import MartletCausality
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPeerProtocol
+public import MartletPlacement
 
 /// How far a shard's partitions are known to be what the other replicas hold, at one moment: for
 /// admins, the node's upkeep and the simulator. Not to be kept: the shard would copy what it

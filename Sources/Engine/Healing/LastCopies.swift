@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Partitions of which this node is about to hold the only copy, of all keys or of some.
 ///

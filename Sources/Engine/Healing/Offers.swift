@@ -1,11 +1,11 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Answering another replica that compares keys with this one: what was missed here it is asked
 /// for, and what it has missed itself it is sent.

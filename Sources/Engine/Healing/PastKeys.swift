@@ -1,9 +1,9 @@
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Keys that this replica does not hold as one that has purged more: see `Freshness`.
 ///

@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Makes this replica and one other hold everything that either held at the start, in a partition
 /// that is written to without a pause.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// Purge work that deletions have paid for.
 ///

@@ -1,10 +1,10 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// The last stage of a purge round: one walk over the partition's tombstones, in batches that every
 /// replica first confirms and then deletes. Reading goes on while batches are in flight.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Why a partition keeps its tombstones.
 public enum PurgeObstacle: Sendable, CaseIterable {

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A member's part in a `PurgeRound`: it reports and advances its hybrid clock. As a replica it
 /// says which tombstones it holds on its disk, and deletes them when all replicas do.

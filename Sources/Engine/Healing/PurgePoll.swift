@@ -1,6 +1,6 @@
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Who holds a partition's purge back.
 struct PurgeHold: Error {

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// One partition's way from "these tombstones are here" to "every replica has deleted them".
 ///

@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What purge rounds must know about the writes that happen while they run.
 ///

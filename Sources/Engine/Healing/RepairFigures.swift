@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// What keeps two replicas of a partition from being known to hold the same.
 public enum RepairObstacle: Sendable, CaseIterable {

@@ -1,7 +1,7 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// One partition and one of its other replicas: when both were last found to hold the same, and
 /// what has come of comparing them since.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 extension HintAccounts.Account {
     /// As it is stored.

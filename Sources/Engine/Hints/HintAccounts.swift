@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Placement
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// How many hints wait for whom, by target and partition: what bounds are checked against, what
 /// says where to look for a key's hints, and what admins are shown.

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Objects
-internal import Records
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
 
 /// The hints of the keys that were written lately, decoded: a hint is merged with what waits
 /// already, and a pass's stores are not in RocksDB before the pass ends.

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// Which hints were stored lately: whoever has read some, and removes them when they are handed
 /// over, must leave what came since.

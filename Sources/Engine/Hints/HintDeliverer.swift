@@ -1,7 +1,7 @@
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Delivering hints: a holder's part.
 ///

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// The delivery of one node's hints by one shard: passes over its partitions in the order of
 /// positions, a chunk at a time, as many chunks under way as the receiver grants.

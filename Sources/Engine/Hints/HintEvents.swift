@@ -1,5 +1,5 @@
-public import Essentials
-public import Placement
+public import MartletEssentials
+public import MartletPlacement
 
 /// An account as it is stored: see `HintRecord`.
 public struct HintAccountRecord: Sendable, Equatable {

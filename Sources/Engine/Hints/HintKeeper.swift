@@ -1,9 +1,9 @@
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Keeping what others have missed, within bounds, and reading it while they are away.
 ///

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import RESP
-internal import Records
+internal import MartletEssentials
+internal import MartletRESP
+internal import MartletRecords
 
 /// What waits until it is known which hints a key has.
 enum HintTask: Sendable {

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Records
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRecords
 
 /// Taking over what others have kept for this node: a receiver's part, which sets the pace.
 ///

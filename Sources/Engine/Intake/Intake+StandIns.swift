@@ -1,9 +1,9 @@
-internal import Commands
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
 
 /// Commands on keys that this node does not hold.
 extension Intake {

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Takes commands in, and decides of each when it is carried out, and by whom: now or in a later
 /// pass, here or by another node.

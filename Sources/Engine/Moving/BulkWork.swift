@@ -1,11 +1,11 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Hashing
-internal import Membership
-internal import Objects
-internal import Placement
-public import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+public import MartletRecords
 
 /// What a worker does with the records of a partition on its way, so that no loop has to touch each
 /// of them. What comes of it is told by `ShardEvent.bulkDone`.

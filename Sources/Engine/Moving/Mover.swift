@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A shard's part in moving keys, beside what comparing replicas does for it: getting the bulk of a
 /// partition, sending it, and dropping keys that are only others' by now.

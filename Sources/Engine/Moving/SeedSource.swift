@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Sending the records of a partition to the node that gets it, a chunk for each question.
 ///

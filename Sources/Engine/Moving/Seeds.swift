@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Getting the bulk of the partitions that are on their way to this node: `Transfer.Stage.seeding`.
 ///

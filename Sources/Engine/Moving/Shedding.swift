@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Deleting keys that are only others' by now, of partitions of which this node still keeps some:
 /// `Transfer.Stage.dropping`.

@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// All trees of a shard: those of what is stored and, where keyspaces have an n of their own, one
 /// more of each partition for each share of its keys that some replica keeps.

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Placement
-internal import Records
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
 
 /// The partitions for which this node's data is unverified.
 ///

@@ -1,5 +1,5 @@
-public import Causality
-internal import Objects
+public import MartletCausality
+internal import MartletObjects
 
 /// What a walk over the records of one partition has counted.
 public struct KeyCensus: Sendable {

@@ -1,4 +1,4 @@
-internal import Objects
+internal import MartletObjects
 
 /// An upper bound of how long the values of a partition live, from the writes since it had none.
 ///

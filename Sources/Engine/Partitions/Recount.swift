@@ -1,8 +1,8 @@
-package import AntiEntropy
-internal import Essentials
-package import Objects
-package import Placement
-package import Records
+package import MartletAntiEntropy
+internal import MartletEssentials
+package import MartletObjects
+package import MartletPlacement
+package import MartletRecords
 
 /// Counting what is stored of a partition, while it goes on changing: to know its tree, to find
 /// what the disk has lost, or to make a tree with finer leaves.

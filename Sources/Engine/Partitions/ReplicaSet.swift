@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Replication
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletReplication
 
 /// Who keeps those keys of one partition that have the same n, in which role, and since when.
 ///

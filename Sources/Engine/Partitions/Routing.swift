@@ -1,10 +1,10 @@
-internal import Causality
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
-internal import Replication
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletReplication
 
 /// Who holds what, as this shard knows it, and who can be reached right now.
 struct Routing: Sendable {

@@ -1,5 +1,5 @@
-internal import Membership
-internal import Placement
+internal import MartletMembership
+internal import MartletPlacement
 
 /// Partitions become more: each one equal parts, which stay with its replicas and its shard.
 ///

@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// The trees of a shard's partitions, and the log that keeps them with the data.
 ///

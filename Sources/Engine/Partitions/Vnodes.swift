@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Objects
-public import Placement
+internal import MartletEssentials
+internal import MartletObjects
+public import MartletPlacement
 
 /// What a shard keeps of one partition that this node holds.
 private struct Vnode: Sendable {

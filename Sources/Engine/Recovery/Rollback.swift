@@ -1,7 +1,7 @@
-public import Consensus
-public import Membership
-internal import Placement
-public import Records
+public import MartletConsensus
+public import MartletMembership
+internal import MartletPlacement
+public import MartletRecords
 
 /// What a node stores when its directory may be an earlier state of it: restored, copied, salvaged
 /// or empty. All of it must be durable before any other member hears from the node.

@@ -1,7 +1,7 @@
-public import Causality
-internal import Essentials
-internal import Objects
-public import Records
+public import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+public import MartletRecords
 
 /// Which of a key's records counts when the manifest, which orders SST files, no longer does.
 extension Salvage {

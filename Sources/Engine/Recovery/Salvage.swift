@@ -1,8 +1,8 @@
-internal import Consensus
-internal import Essentials
-internal import Membership
-internal import Objects
-public import Records
+internal import MartletConsensus
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+public import MartletRecords
 
 /// Puts together two records of one key of which nobody knows which is the newer: they come from
 /// tables whose order is lost.

@@ -1,6 +1,6 @@
-public import Essentials
-public import Placement
-public import RESP
+public import MartletEssentials
+public import MartletPlacement
+public import MartletRESP
 
 /// DBSIZE, and the keys of INFO: each member tells how many keys the partitions have that it speaks
 /// for, and these are added up.

@@ -1,4 +1,4 @@
-public import RESP
+public import MartletRESP
 
 /// How many keys some partitions have, as far as they were counted.
 public struct KeyCount: Sendable, Equatable {

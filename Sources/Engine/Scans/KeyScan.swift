@@ -1,7 +1,7 @@
-public import Commands
-public import Essentials
-public import Membership
-public import Placement
+public import MartletCommands
+public import MartletEssentials
+public import MartletMembership
+public import MartletPlacement
 
 /// A look at the records of some positions, one page of it at a time.
 public struct KeyScan: Sendable {

@@ -1,6 +1,6 @@
-public import Commands
-public import Placement
-public import RESP
+public import MartletCommands
+public import MartletPlacement
+public import MartletRESP
 
 /// SCAN, KEYS and RANDOMKEY: what their client wants of all keys, read page after page until there
 /// is an answer.

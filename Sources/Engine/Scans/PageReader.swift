@@ -1,9 +1,9 @@
-public import Causality
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import Records
+public import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Makes a page of a scan from the records that a walk over the disk shows it, in their order.
 public struct PageReader {

@@ -1,4 +1,4 @@
-public import RESP
+public import MartletRESP
 
 /// A page of a scan, or the error that stands for it.
 public enum ScanAnswer: Sendable, Equatable {

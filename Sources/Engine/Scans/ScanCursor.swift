@@ -1,4 +1,4 @@
-public import Placement
+public import MartletPlacement
 
 /// Where a scan goes on, as clients keep it between two calls of SCAN: the upper 53 bits of a
 /// position.

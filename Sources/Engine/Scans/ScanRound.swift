@@ -1,8 +1,8 @@
-public import Commands
-public import Essentials
-public import Membership
-internal import Placement
-public import RESP
+public import MartletCommands
+public import MartletEssentials
+public import MartletMembership
+internal import MartletPlacement
+public import MartletRESP
 
 /// So many of these replicas have to show a page.
 public struct ScanQuorum: Sendable, Equatable {

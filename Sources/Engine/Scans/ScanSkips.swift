@@ -1,6 +1,6 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// Positions at which a node holds no live key, so that a page of a scan need not read them.
 ///

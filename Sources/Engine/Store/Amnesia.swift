@@ -1,6 +1,6 @@
-internal import Causality
-internal import Essentials
-internal import Objects
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
 
 /// What others know of this node's writes, and it does not.
 extension ObjectCache {

@@ -1,7 +1,7 @@
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
 
 /// Where a shard's dots and stamps come from: all that keeps a dot from being used twice, and a
 /// stamp from being behind what it follows.

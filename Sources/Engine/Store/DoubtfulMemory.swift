@@ -1,6 +1,6 @@
-internal import AntiEntropy
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Partitions of which the disk has lost records. What memory has of them would hide that from all
 /// who compare, so it goes, little by little, but for what was stored since.

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What a command does to an object, once it is known what the client has seen.
 enum ObjectMutation {

@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
 
 /// What requests that are under way leave on the slot of their key: they have to know of each
 /// other.

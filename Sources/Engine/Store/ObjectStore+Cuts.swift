@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Up to when a partition has been purged, and what follows for objects that come along.
 extension ObjectStore {

@@ -1,10 +1,10 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// `DIMPORT`: values come in under the dots that they had elsewhere, where that is safe. See
 /// "Imported keys" in <doc:Causality>.

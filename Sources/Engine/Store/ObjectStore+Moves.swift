@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Causality
-internal import Essentials
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Partitions on their way to this node, or away from it: see `Transfer`.
 extension ObjectStore {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Records
+internal import MartletEssentials
+internal import MartletRecords
 
 /// Events that wait until their key's object is in memory.
 extension ObjectStore {

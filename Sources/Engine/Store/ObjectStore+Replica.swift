@@ -1,8 +1,8 @@
-internal import Causality
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRecords
 
 /// A replica's part: what coordinators ask of this node's copy of an object.
 extension ObjectStore {

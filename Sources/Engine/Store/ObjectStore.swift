@@ -1,11 +1,11 @@
-internal import AntiEntropy
-internal import Causality
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// The objects of a shard: in memory, on their way there, and into the pass's batch.
 ///

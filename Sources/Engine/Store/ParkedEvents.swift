@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Events that wait until their key's object is in memory, by key, in their order of arrival.
 ///

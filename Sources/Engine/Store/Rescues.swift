@@ -1,10 +1,10 @@
-internal import Causality
-internal import Commands
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
 
 /// Records that the disk does not give, or gives damaged: they are fetched from other replicas.
 ///

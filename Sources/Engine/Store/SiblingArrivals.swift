@@ -1,6 +1,6 @@
-internal import Causality
-internal import Objects
-internal import Placement
+internal import MartletCausality
+internal import MartletObjects
+internal import MartletPlacement
 
 /// The order in which concurrent values of a key reached this replica, for the most recent ones.
 ///

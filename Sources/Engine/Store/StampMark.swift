@@ -1,6 +1,6 @@
-internal import Causality
-internal import Essentials
-internal import Records
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletRecords
 
 /// A bound of the timestamps that a shard has stored, kept with the data.
 ///

@@ -1,5 +1,5 @@
-internal import Causality
-internal import Records
+internal import MartletCausality
+internal import MartletRecords
 
 /// The last dot that this node made of each key as a stand-in.
 ///

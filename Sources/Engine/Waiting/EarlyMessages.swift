@@ -1,5 +1,5 @@
-internal import Essentials
-internal import PeerProtocol
+internal import MartletEssentials
+internal import MartletPeerProtocol
 
 /// What comes from nodes that go by a later topology than this one.
 ///

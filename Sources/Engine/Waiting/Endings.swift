@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What has ended in one moment and is still to be carried out, a part in each pass.
 ///

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Commands on large values that wait for another pass of the loop.
 ///

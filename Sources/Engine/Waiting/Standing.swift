@@ -1,7 +1,7 @@
-internal import Commands
-internal import Essentials
-internal import PeerProtocol
-internal import RESP
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 /// Whether this shard may be behind the cluster without knowing it: its node has just started, or
 /// has stood still while others went on.

@@ -1,7 +1,7 @@
-internal import Commands
-internal import Essentials
-internal import Placement
-internal import RESP
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
 
 /// One transaction on keys of one slot, at its coordinator: which operations are due, and what the
 /// client is answered.

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// The transactions that a shard coordinates, one a slot at a time, and the commands of others on
 /// keys of these slots, which wait for their end in the order in which they came.

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// A read of many items, sent in consecutive batches so that no reply exceeds what a node buffers
 /// for one connection. All batches share the client's timeout.
@@ -13,10 +13,10 @@ struct BatchedRead {
     /// - Parameter encode: makes the command for some items, which answers with an array.
     func run(
         _ encode: (Range<Int>) -> Command
-    ) async -> (replies: [RESP.Reply], failure: ClientError?) {
+    ) async -> (replies: [MartletRESP.Reply], failure: ClientError?) {
         let start = ContinuousClock.now
         var window = BatchWindow()
-        var replies: [RESP.Reply] = []
+        var replies: [MartletRESP.Reply] = []
         while replies.count < count {
             let batch = nextBatch(from: replies.count, valuesMax: window.count)
             var command = encode(batch)

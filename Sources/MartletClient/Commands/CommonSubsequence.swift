@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// Parts that two values have in common, in the same order in both.
 public struct CommonSubsequence: Sendable, Hashable {
@@ -48,7 +48,7 @@ extension Martlet {
     }
 }
 
-extension RESP.Reply {
+extension MartletRESP.Reply {
     /// Reads `[first, last]`.
     fileprivate func range() throws(ClientError) -> Range<Int> {
         let bounds = try items()

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// A `DPUT` with an expiry.
 ///

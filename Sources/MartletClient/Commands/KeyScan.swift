@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// All keys of a cluster, brought by and by.
 ///

@@ -1,11 +1,11 @@
-internal import RESP
+internal import MartletRESP
 
 extension Martlet {
     /// The commands that a node in cluster mode answers for its own slots only.
     static let commandsOnAllKeys: Set<Keyword> = ["dbsize", "keys", "randomkey", "scan"]
 
     /// Sends one of `commandsOnAllKeys` so that the answer covers the whole cluster.
-    func readAllKeys(_ words: [any StoredValue]) async throws(ClientError) -> RESP.Reply {
+    func readAllKeys(_ words: [any StoredValue]) async throws(ClientError) -> MartletRESP.Reply {
         let words = words.map(\.storedBytes)
         do throws(ClientError) {
             return try await carrier.carry(Command(global: words), within: timeout)
@@ -21,7 +21,7 @@ extension Martlet {
     /// mode, so the same node is asked for its mode in the same pipeline.
     private func readAllKeysWithoutGlobal(
         _ words: [[UInt8]]
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         let question = ["CONFIG", "GET", "cluster-enabled"].map(\.storedBytes)
         let both = Command(
             pipeline: Command.encode(question) + Command.encode(words), count: 2, node: nil,

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// What places in a value count.
 public enum BitUnit: String, Sendable, Hashable {
@@ -118,7 +118,7 @@ public enum BitFieldStep: Sendable, Hashable {
     }
 }
 
-extension RESP.Reply {
+extension MartletRESP.Reply {
     fileprivate func optionalIntegers() throws(ClientError) -> [Int?] {
         var numbers: [Int?] = []
         for item in try items() { numbers.append(try item.optionalInteger()) }

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 // Dynamo's interface: all siblings, and writes that say what their writer has seen.
 

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 // Keys, whatever their values. What a function does is what Redis' command of that name does.
 

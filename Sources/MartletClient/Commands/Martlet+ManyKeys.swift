@@ -1,5 +1,5 @@
-internal import HashSlots
-internal import RESP
+internal import MartletHashSlots
+internal import MartletRESP
 
 extension Martlet {
     /// The values of many keys, in their order; nil where there is none.
@@ -52,7 +52,7 @@ struct MultiGet {
         var parts: [Part] = []
         var partOfNode: [Endpoint?: Int] = [:]
         for place in keys.indices {
-            let node = slots?.first(of: HashSlots.slot(of: keys[place].bytes))
+            let node = slots?.first(of: MartletHashSlots.slot(of: keys[place].bytes))
             if let part = partOfNode[node] {
                 parts[part].places.append(place)
             } else {
@@ -74,7 +74,7 @@ struct MultiGet {
         }
         if let failure { return .failure(failure) }
         do throws(ClientError) {
-            return .success((part.places, try RESP.Reply.array(replies).values(type)))
+            return .success((part.places, try MartletRESP.Reply.array(replies).values(type)))
         } catch {
             return .failure(error)
         }

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 extension Martlet {
     /// Sends a command in the node's own words: for what this library has no function for.

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// In which case a value is set.
 public enum SetCondition: String, Sendable, Hashable {
@@ -71,7 +71,9 @@ extension Martlet {
 
     /// Sorts by key: an idempotency token is bound to the command's bytes, and the order of a
     /// dictionary differs between processes.
-    private func write(_ name: String, pairs: [Key: any StoredValue]) async throws -> RESP.Reply {
+    private func write(_ name: String, pairs: [Key: any StoredValue]) async throws
+        -> MartletRESP.Reply
+    {
         let sorted = pairs.sorted { $0.key.bytes.lexicographicallyPrecedes($1.key.bytes) }
         let words = sorted.flatMap { key, value in [key, value] as [any StoredValue] }
         return try await write([name] + words, on: sorted.first?.key)

@@ -1,5 +1,5 @@
-internal import HashSlots
-internal import RESP
+internal import MartletHashSlots
+internal import MartletRESP
 
 /// Commands that are sent together, without waiting for one another: see ``Martlet/execute(_:)``.
 ///
@@ -94,7 +94,7 @@ public struct Pipeline: Sendable {
         bytes.appendHead("*", wordCount)
         let start = bytes.count
         write(&bytes)
-        let slot = key.map { HashSlots.slot(of: $0.bytes) }
+        let slot = key.map { MartletHashSlots.slot(of: $0.bytes) }
         steps.append(
             Step(
                 words: start..<bytes.count, wordCount: wordCount, slot: slot, isRead: isRead,
@@ -170,7 +170,7 @@ public struct Pipeline: Sendable {
     /// go to another node, where it could overtake a write.
     fileprivate func send(_ part: Part?, by client: Martlet) async -> [Response] {
         let total = part?.places.count ?? count
-        var replies: [RESP.Reply] = []
+        var replies: [MartletRESP.Reply] = []
         var failure: ClientError?
         if isRead {
             let read = BatchedRead(client: client, count: total) {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 // A session's token. Kept by programs of others. Never reorder or reuse.
 //

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 extension Martlet {
     /// Executes the commands between `MULTI` and `EXEC`, and returns a response for each.
@@ -158,7 +158,7 @@ private struct WatchReader: Carrier {
 
     func carry(
         _ command: Command, within timeout: Duration
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         // `WATCH` and `EXEC` would change the state of the connection.
         guard command.isRead, !["WATCH", "EXEC"].contains(command.name) else {
             throw ClientError(

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// How long to wait before the next attempt: twice as long each time, up to a bound, and one half
 /// of it random, so that clients that failed together do not come back together.

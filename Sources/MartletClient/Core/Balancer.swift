@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Chooses by one of the strategies.
 struct Balancer: Sendable {

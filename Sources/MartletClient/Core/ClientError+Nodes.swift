@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 extension ClientError {
     /// Judges the error line `text`.

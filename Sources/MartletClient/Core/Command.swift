@@ -1,5 +1,5 @@
-internal import Essentials
-internal import HashSlots
+internal import MartletEssentials
+internal import MartletHashSlots
 
 /// One command as it goes to a node, or several that go together, and where it had best go.
 struct Command: Sendable {
@@ -29,7 +29,7 @@ struct Command: Sendable {
         isRead: Bool = false
     ) {
         bytes = Self.encode(options.isEmpty ? words : Self.call(options) + words)
-        slot = key.map { HashSlots.slot(of: $0) }
+        slot = key.map { MartletHashSlots.slot(of: $0) }
         firstWord = words.first ?? []
         valueCount = CommandShape.valueCount(of: words)
         self.node = node

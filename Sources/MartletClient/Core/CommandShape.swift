@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// What the client has to know about a command that it is given as words.
 enum CommandShape {

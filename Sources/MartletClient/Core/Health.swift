@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Whether a node that answers is to be given work: not while it fails everything, and little by
 /// little after that, or after a restart, when it has nothing in memory.

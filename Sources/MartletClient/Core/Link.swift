@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 /// A call, for as long as the client lives.
 struct CallID: Hashable, Sendable { let rawValue: UInt64 }
@@ -77,7 +77,7 @@ struct Link: Sendable {
     /// Bytes of the reply that is still coming.
     private(set) var partSize = 0
     /// The replies so far of the pipeline whose turn it is.
-    private var gathered: [RESP.Reply] = []
+    private var gathered: [MartletRESP.Reply] = []
     private var heardNs: UInt64 = 0
     private var latency = Latency()
     private var zone: String?
@@ -152,7 +152,7 @@ struct Link: Sendable {
     ///
     /// Throws when the connection cannot be used any more.
     mutating func receive(
-        _ bytes: [UInt8], nowNs: UInt64, into replies: inout [(Recipient, RESP.Reply)]
+        _ bytes: [UInt8], nowNs: UInt64, into replies: inout [(Recipient, MartletRESP.Reply)]
     ) throws(ClientError) {
         heardNs = nowNs
         partSize += bytes.count
@@ -195,13 +195,16 @@ struct Link: Sendable {
 
     /// Answers the call that has exceeded a limit of the node's parser. The node closes the
     /// connection next, so nothing more may be sent on it.
-    private mutating func reject(_ text: String, into replies: inout [(Recipient, RESP.Reply)]) {
+    private mutating func reject(
+        _ text: String, into replies: inout [(Recipient, MartletRESP.Reply)]
+    ) {
         guard let next = expectations.popFirst() else { return }
         hasStoppedReading = true
-        var reply = RESP.Reply.error(
+        var reply = MartletRESP.Reply.error(
             "\(text): the command exceeds the node's 'value-max', 'command-max' or argument limit")
         if let count = next.pipelined {
-            let skipped = RESP.Reply.error("ERR not executed: an earlier command was too large")
+            let skipped = MartletRESP.Reply.error(
+                "ERR not executed: an earlier command was too large")
             reply = .array(
                 gathered + [reply] + repeatElement(skipped, count: count - gathered.count - 1))
         }
@@ -232,7 +235,7 @@ struct Link: Sendable {
         state = .resting(untilNs: restingUntilNs)
     }
 
-    private mutating func greeted(_ reply: RESP.Reply, nowNs: UInt64) throws(ClientError) {
+    private mutating func greeted(_ reply: MartletRESP.Reply, nowNs: UInt64) throws(ClientError) {
         if case .error(let text) = reply { throw ClientError(node: text, isRead: true) }
         guard expectations.isEmpty else { return }
         state = .ready

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 /// All connections of a client: to which nodes there are some, and which of them takes a call.
 ///
@@ -241,10 +241,10 @@ struct Pool: Sendable {
     /// Takes what has arrived. Appends replies to calls; returns what was lost if that was the end.
     mutating func received(
         _ connection: ConnectionID, _ bytes: [UInt8], _ scope: inout Scope,
-        replies calls: inout [(CallID, RESP.Reply)]
+        replies calls: inout [(CallID, MartletRESP.Reply)]
     ) -> Loss? {
         guard let index = place(of: connection) else { return nil }
-        var replies: [(Link.Recipient, RESP.Reply)] = []
+        var replies: [(Link.Recipient, MartletRESP.Reply)] = []
         var failure: ClientError?
         let wasReady = links[index].isReady
         do {
@@ -313,7 +313,7 @@ struct Pool: Sendable {
         }
     }
 
-    private mutating func judge(_ index: Int, by reply: RESP.Reply, _ scope: inout Scope) {
+    private mutating func judge(_ index: Int, by reply: MartletRESP.Reply, _ scope: inout Scope) {
         var error: ClientError?
         // Of a pipeline or a transaction the last reply counts.
         var last = Optional(reply)

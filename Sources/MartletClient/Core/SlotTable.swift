@@ -1,5 +1,5 @@
-internal import HashSlots
-internal import RESP
+internal import MartletHashSlots
+internal import MartletRESP
 
 /// Which nodes hold which slots, as a cluster tells its clients by `CLUSTER SLOTS`.
 struct SlotTable: Sendable, Equatable {
@@ -29,7 +29,7 @@ struct SlotTable: Sendable, Equatable {
     /// table.
     ///
     /// - Parameter asked: who told. A node that does not know its own name leaves it out.
-    init?(_ reply: RESP.Reply, from asked: Endpoint) {
+    init?(_ reply: MartletRESP.Reply, from asked: Endpoint) {
         guard case .array(let ranges) = reply, ranges.count <= slotCount else { return nil }
         for range in ranges {
             guard case .array(let fields) = range, fields.count >= 3,
@@ -63,7 +63,7 @@ struct SlotTable: Sendable, Equatable {
         for slot in slots { listOfSlot[slot] = UInt16(place) }
     }
 
-    private static func endpoint(_ field: RESP.Reply, _ asked: Endpoint) -> Endpoint? {
+    private static func endpoint(_ field: MartletRESP.Reply, _ asked: Endpoint) -> Endpoint? {
         guard case .array(let parts) = field, parts.count >= 2,
             case .integer(let number) = parts[1],
             let port = UInt16(exactly: number), port > 0

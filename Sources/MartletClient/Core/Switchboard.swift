@@ -1,5 +1,5 @@
-internal import Essentials
-internal import RESP
+internal import MartletEssentials
+internal import MartletRESP
 
 /// A whole client as a value: which call goes where, what is done when it fails, and what its
 /// caller is told.
@@ -41,7 +41,7 @@ struct Switchboard: Sendable {
         case dial(ConnectionID, Endpoint, attempt: Int)
         case send(ConnectionID, [UInt8])
         case hangUp(ConnectionID)
-        case answer(CallID, Result<RESP.Reply, ClientError>)
+        case answer(CallID, Result<MartletRESP.Reply, ClientError>)
         /// Whoever divides work among nodes goes by this from now on.
         case publish(SlotTable)
         case tell(ClientEvent)
@@ -165,7 +165,7 @@ struct Switchboard: Sendable {
         wait(id)
     }
 
-    private mutating func answer(_ id: CallID, _ result: Result<RESP.Reply, ClientError>) {
+    private mutating func answer(_ id: CallID, _ result: Result<MartletRESP.Reply, ClientError>) {
         guard let call = calls.removeValue(forKey: id) else { return }
         if let lease = call.command.lease, lease.role == .only { abandon(lease) }
         // That the last attempt has done nothing says nothing of those before.
@@ -275,7 +275,7 @@ struct Switchboard: Sendable {
     // MARK: Replies and losses
 
     private mutating func receive(_ connection: ConnectionID, _ bytes: [UInt8]) {
-        var replies: [(CallID, RESP.Reply)] = []
+        var replies: [(CallID, MartletRESP.Reply)] = []
         let loss = pool.received(connection, bytes, &scope, replies: &replies)
         for (id, reply) in replies {
             guard case .error(let text) = reply else {

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// Who brings commands to nodes and their replies back: the network, or a test.
 protocol Carrier: Sendable {
@@ -7,7 +7,8 @@ protocol Carrier: Sendable {
 
     /// Sends a command, and waits for its reply for `timeout` at most. Never throws away a command
     /// without telling what became of it.
-    func carry(_ command: Command, within timeout: Duration) async throws(ClientError) -> RESP.Reply
+    func carry(_ command: Command, within timeout: Duration) async throws(ClientError)
+        -> MartletRESP.Reply
 
     /// Ends a lease that was begun with `Lease.Role.first`.
     func release(_ lease: Lease.ID)

@@ -1,10 +1,10 @@
 internal import Glibc
-internal import RESP
+internal import MartletRESP
 internal import Synchronization
 
 /// What anybody tells the network's thread, and how it is woken for that. Any thread.
 final class Inbox: Sendable {
-    typealias Answer = CheckedContinuation<Result<RESP.Reply, ClientError>, Never>
+    typealias Answer = CheckedContinuation<Result<MartletRESP.Reply, ClientError>, Never>
 
     enum Message: Sendable {
         case call(CallID, Command, deadlineNs: UInt64, Answer)

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 internal import Synchronization
 
 /// Carries commands over the network: a thread with all sockets, to which callers leave messages.
@@ -30,7 +30,7 @@ final class Network: Carrier {
 
     func carry(
         _ command: Command, within timeout: Duration
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         guard !Task.isCancelled else {
             throw ClientError(.cancelled, "the task was cancelled before the call", .notDone)
         }

@@ -1,5 +1,5 @@
 internal import Glibc
-internal import RESP
+internal import MartletRESP
 internal import Synchronization
 
 /// The network's thread: hands every event to the switchboard and carries out what that says.

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// Tells an observer of each call that another carrier carries.
 private struct ObservedCarrier<Observer: ClientObserver>: Carrier {
@@ -9,7 +9,7 @@ private struct ObservedCarrier<Observer: ClientObserver>: Carrier {
 
     func carry(
         _ command: Command, within timeout: Duration
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         let (name, start) = (command.name, ContinuousClock.now)
         let call = observer.callBegan(name)
         do {

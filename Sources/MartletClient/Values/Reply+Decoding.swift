@@ -1,8 +1,8 @@
-internal import RESP
+internal import MartletRESP
 
 // From a reply to what a command's caller expects. Anything else is an error, never a crash.
 
-extension RESP.Reply {
+extension MartletRESP.Reply {
     /// A value; nil where there is none.
     func value<Value: StoredValue>(_ type: Value.Type) throws(ClientError) -> Value? {
         switch self {
@@ -47,7 +47,7 @@ extension RESP.Reply {
         return text
     }
 
-    func items() throws(ClientError) -> [RESP.Reply] {
+    func items() throws(ClientError) -> [MartletRESP.Reply] {
         guard case .array(let items) = self else { throw unexpected("no array") }
         return items
     }

@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 
 /// What a node answers to a command that was sent in its own words.
 public enum Response: Sendable, Hashable {
@@ -14,7 +14,7 @@ public enum Response: Sendable, Hashable {
     /// One part of the answer is an error. Where all of it is one, it is thrown.
     case error(ClientError)
 
-    init(_ reply: RESP.Reply) {
+    init(_ reply: MartletRESP.Reply) {
         switch reply {
         case .null, .nullArray: self = .null
         case .integer(let value): self = .integer(value)
@@ -30,7 +30,7 @@ public enum Response: Sendable, Hashable {
     }
 
     /// The reply to one command of several, whose error is not thrown.
-    init(_ reply: RESP.Reply, isRead: Bool) {
+    init(_ reply: MartletRESP.Reply, isRead: Bool) {
         guard case .error(let text) = reply else {
             self.init(reply)
             return

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What members tell each other of their clocks.
 ///

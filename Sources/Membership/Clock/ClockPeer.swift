@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a node knows of another one's clocks, in terms of its own monotonic clock: a time that is
 /// kept as the distance from that clock needs no message to be told at any moment.

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// The clock that the members share: what stamps, deadlines and actor epochs go by, on every node.
 ///

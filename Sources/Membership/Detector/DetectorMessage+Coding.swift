@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 // The format of failure detectors' messages. On the wire, inside a control message. Never reorder
 // or reuse.

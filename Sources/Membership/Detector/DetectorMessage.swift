@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What somebody says about a member: news that spreads on the back of probes.
 public struct Rumour: Sendable, Equatable {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// What a failure detector knows and has done, for operators.
 public struct DetectorReport: Sendable, Equatable {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// The numbers of the failure detector. All follow from the protocol period; nodes need not agree.
 ///

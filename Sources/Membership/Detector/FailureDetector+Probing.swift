@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Asking members for a sign of life: in turn, out of turn, and in others' stead.
 extension FailureDetector {

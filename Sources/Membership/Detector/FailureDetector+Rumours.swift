@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What is said of members: news, suspicions, and this node's objections.
 extension FailureDetector {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What is due, and time that did not count.
 extension FailureDetector {

@@ -1,4 +1,4 @@
-public import Essentials
+public import MartletEssentials
 
 /// Finds out which members can be reached right now: SWIM with Lifeguard's refinements.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// News that still has to be passed on: the newest about each member, until it was sent so often
 /// that everybody has heard it with high probability (SWIM section 4.1).

@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
+internal import MartletStorage
 
 /// Drives the node's `CommonClock` on the first shard's loop, and tells everybody what it says.
 ///

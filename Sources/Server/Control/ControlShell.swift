@@ -1,13 +1,13 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
-internal import Storage
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
+internal import MartletStorage
 
 /// Drives the node's `ControlPlane` on the first shard's loop: stores what was agreed on and
 /// topologies, tells the shards, answers joiners, and looks whether the node holds data.

@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// Drives the node's `FailureDetector` on the first shard's loop, and tells all shards what it
 /// says.

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Logging
-internal import Storage
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletStorage
 internal import Synchronization
 
 /// Keeps a promise on the disk: no actor epoch that this node gives out lies beyond the ceiling.

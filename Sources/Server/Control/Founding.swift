@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletStorage
 internal import Synchronization
 
 /// Whether this node may serve the cluster that it has founded.

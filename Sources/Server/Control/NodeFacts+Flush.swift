@@ -1,10 +1,10 @@
-internal import AntiEntropy
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
-internal import Storage
+internal import MartletAntiEntropy
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletStorage
 
 // Flushes that a node has heard of and may not have carried out: see `FlushMark`.
 

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Membership
-internal import Records
-internal import Storage
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletRecords
+internal import MartletStorage
 
 /// Which runs of this node and of the other members have met. It outlasts a restart of the whole
 /// cluster, so that a member on an older directory is still noticed: see `PeerLives`.

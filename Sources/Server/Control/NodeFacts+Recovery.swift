@@ -1,11 +1,11 @@
-internal import AntiEntropy
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
-internal import Storage
+internal import MartletAntiEntropy
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletStorage
 
 // What a node knows of itself where its directory has lost something: see `Recovery`.
 

@@ -1,9 +1,9 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Records
-internal import Storage
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletRecords
+internal import MartletStorage
 
 /// Reads and writes the few records that a node keeps about itself: see `NodeFactKey`.
 /// Blocks: at start, or on a worker.

@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
 internal import Synchronization
 
 /// What every loop last told of itself: that it runs, by which topology, and whom it is connected

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Platform
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
 internal import Synchronization
 
 /// The members' common clock, for any thread: the monotonic clock and what it is apart. Only the

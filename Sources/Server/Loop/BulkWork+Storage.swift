@@ -1,8 +1,8 @@
-internal import Engine
-internal import Logging
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletEngine
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 
 extension BulkWork {
     /// Blocks. `done` is called once, on any thread.

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Platform
-internal import Storage
+internal import MartletEngine
+internal import MartletPlatform
+internal import MartletStorage
 internal import Synchronization
 
 /// Group commit: one fsync of the log for all batches of all shards that wait for it.

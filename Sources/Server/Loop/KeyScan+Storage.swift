@@ -1,10 +1,10 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import RESP
-internal import Records
-internal import Storage
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletStorage
 
 extension KeyScan {
     /// Reads one page. Blocks: never on a loop.

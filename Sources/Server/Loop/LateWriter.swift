@@ -1,6 +1,6 @@
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 internal import Synchronization
 
 /// Writes the batches that RocksDB would have stalled, in their order, on a thread that may wait.

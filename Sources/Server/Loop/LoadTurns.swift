@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Records
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRecords
 internal import Synchronization
 
 /// The reads that a shard asks workers for, in turns by who waits for them.

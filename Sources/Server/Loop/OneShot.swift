@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 extension EventLoop {
     /// Runs `work` on the loop after a while, if it still runs then.

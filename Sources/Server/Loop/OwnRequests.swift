@@ -1,8 +1,8 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
+internal import MartletRecords
 
 /// Commands on keys that the shard itself has carried out, as a client would.
 ///
@@ -13,7 +13,7 @@ final class OwnRequests {
 
     /// - Parameter arguments: the command, for nodes that hold the key where this one does not.
     func start(
-        _ operation: Commands.Operation, on key: [UInt8], arguments: [[UInt8]],
+        _ operation: MartletCommands.Operation, on key: [UInt8], arguments: [[UInt8]],
         _ consistency: Consistency, _ shard: Shard, done: @escaping (Reply) -> Void
     ) {
         lastSequence &+= 1

@@ -1,9 +1,9 @@
-internal import Essentials
-internal import Hashing
-internal import Placement
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 
 /// Reads of records, as data planes ask for them.
 enum RecordReading {

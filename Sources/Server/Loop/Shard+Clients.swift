@@ -1,7 +1,7 @@
-internal import Engine
-internal import Membership
-internal import Platform
-internal import RESP
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
 
 /// What clients' connections need: see `ClientHost`.
 extension Shard: ClientHost {

@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
 
 /// What the control plane needs: see `ControlHost`.
 extension Shard: ControlHost {

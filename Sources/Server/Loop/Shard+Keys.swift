@@ -1,12 +1,12 @@
-internal import Causality
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Storage
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletStorage
 internal import Synchronization
 
 /// What reading many keys needs: see `KeyReader`.

@@ -1,11 +1,11 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Platform
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
 
 /// What connections to other nodes need: see `PeerHost`.
 extension Shard: PeerHost {

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Platform
-internal import Records
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRecords
 
 /// Reading the records that the data plane does not hold in memory.
 extension Shard {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Membership
-internal import Placement
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlacement
 
 /// What the node's upkeep needs: see `UpkeepHost`.
 extension Shard: UpkeepHost {

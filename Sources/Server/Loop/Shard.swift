@@ -1,16 +1,16 @@
-internal import AntiEntropy
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Records
-internal import Settings
-internal import Storage
+internal import MartletAntiEntropy
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// Drives one `DataPlane` on one loop: feeds it events, carries out its effects, commits one batch

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// The actor that a shard lives in. Its executor is the shard's loop, so the compiler keeps the
 /// shard's state on it; callbacks of the loop enter by `assumeIsolated`, which traps elsewhere.

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
 
 /// What other loops and threads tell a shard's loop.
 enum ShardMessage: Sendable {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Logging
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
 internal import Synchronization
 
 /// Publishes how many of a shard's partitions are unverified, and logs what they are waiting for.

@@ -1,9 +1,9 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Settings
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletSettings
 
 extension Configuration {
     /// What requests run under in a cluster with `n` replicas where nobody says anything else.

@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import Settings
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
 internal import Synchronization
 
 /// What a start asks other nodes before it trusts a directory that may be old, or a copy.

@@ -1,13 +1,13 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Logging
 internal import MartletBuild
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 
 // What has to be in order before anything is served: addresses, data directory, cluster. Each
 // failure is one line for the operator.

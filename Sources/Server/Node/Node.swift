@@ -1,13 +1,13 @@
-internal import AntiEntropy
-internal import Consensus
-internal import Engine
-internal import Essentials
-public import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-public import Settings
-internal import Storage
+internal import MartletAntiEntropy
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+public import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+public import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// A whole node: storage, loops, shards, listeners, admin port; from the first look at the data

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Logging
-internal import Platform
-internal import RESP
+internal import MartletEngine
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRESP
 
 extension NodeServices: ClientServices {
     func answer(_ number: UInt64, _ reply: Reply) {

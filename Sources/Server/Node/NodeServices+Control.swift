@@ -1,9 +1,9 @@
-internal import Engine
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Platform
-internal import RESP
+internal import MartletEngine
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletRESP
 
 extension NodeServices: ControlServices {
     func run(on loop: Int, _ work: @escaping @Sendable () -> Void) {

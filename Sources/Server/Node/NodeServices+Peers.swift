@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 
 /// What has to be done when connections learn who other nodes are, and who this one is.
 extension NodeServices: PeerServices {

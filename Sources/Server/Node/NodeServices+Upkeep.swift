@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 extension NodeServices: UpkeepServices {

@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// What all parts of a node share, from any thread. Made once, before the first connection.

@@ -1,7 +1,7 @@
-internal import Logging
-internal import Membership
-internal import Platform
-internal import Settings
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
 
 /// The listening sockets of a node, bound before anything else, so that an address in use is
 /// reported at once.

@@ -1,9 +1,9 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Platform
-internal import Storage
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletStorage
 
 /// What the data directory tells of this node's past, and what follows for its dots.
 struct Past {

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Logging
-internal import Platform
-internal import Settings
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletSettings
 
 /// What the program does with its arguments, from the first to the exit status.
 public enum Program {

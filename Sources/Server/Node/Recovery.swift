@@ -1,11 +1,11 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Records
-internal import Storage
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletStorage
 
 /// What a start does with a database that lacks something, before anybody hears of this node.
 ///

@@ -1,11 +1,11 @@
-internal import Backups
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Records
-internal import Settings
-internal import Storage
+internal import MartletBackups
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletRecords
+internal import MartletSettings
+internal import MartletStorage
 
 /// A first start with `restore`: fills the data directory from backups, before the node is anybody.
 ///

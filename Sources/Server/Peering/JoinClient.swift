@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Platform
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
 internal import Synchronization
 
 /// Asks a cluster to take this node in, or which members it has: over the peer protocol, any

@@ -1,6 +1,6 @@
-internal import Placement
-internal import Platform
-internal import Settings
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
 
 /// The members that `join` names, as a first start goes by them.
 ///

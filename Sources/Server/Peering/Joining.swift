@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import Settings
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
 
 /// The way of a new node into a cluster: asks the seeds in turn until one answers.
 struct Joining {

@@ -1,5 +1,5 @@
-internal import PeerProtocol
-internal import Platform
+internal import MartletPeerProtocol
+internal import MartletPlatform
 
 /// The peers' port of a node that looks for a cluster: it says that it has none, to others that
 /// look for one, too. So whoever is to make the cluster knows that nobody has one already. Members

@@ -1,5 +1,5 @@
-internal import Logging
-internal import Platform
+internal import MartletLogging
+internal import MartletPlatform
 internal import Synchronization
 
 /// Keeps the resolver's last known addresses in the data directory, so that a node which restarts

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Membership
-internal import Platform
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
 internal import Synchronization
 
 /// Where this node is, and where it looks for the others: what its control links find out, for the

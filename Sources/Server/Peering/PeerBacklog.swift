@@ -1,4 +1,4 @@
-internal import Engine
+internal import MartletEngine
 
 /// The requests that a peer has been sent and has not answered: says whether it is to get more.
 ///

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import PeerProtocol
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletRESP
 
 /// Commands that this shard's clients had another member carry out, and that are not answered yet.
 ///

@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Platform
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletSettings
 
 /// A connection that another node opened to this one: nothing is decoded before it has proven that
 /// it knows the cluster's secret, and only joining is talked about with a node that is no member.

@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Platform
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletSettings
 
 /// What connections to other nodes ask of the shard that they live on.
 protocol PeerHost: AnyObject {

@@ -1,10 +1,10 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import PeerProtocol
-internal import Platform
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletSettings
 
 /// A connection that one loop of this node keeps to one other member: it says who it is, makes
 /// the other side prove itself, and comes back with growing pauses when it breaks.

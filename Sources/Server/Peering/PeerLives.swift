@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import PeerProtocol
-internal import Platform
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlatform
 internal import Synchronization
 
 /// Under which numbers the members run, this node included: tells a member that has come back from

@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import PeerProtocol
-internal import Platform
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlatform
 
 /// The peer connections of one loop: one that it opened to each other member, and those that
 /// members opened and that were accepted here.

@@ -1,10 +1,10 @@
-internal import Admin
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletAdmin
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// The admin port of a node, from before its data is opened to its end.

@@ -1,5 +1,5 @@
-internal import Admin
-internal import Membership
+internal import MartletAdmin
+internal import MartletMembership
 
 extension Metric {
     /// What the failure detector sees and does.

@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletSettings
 
 /// The section about what Redis does not have: the cluster as this node sees it, quorums,
 /// siblings, and what waits for the disk.

@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
 internal import MartletBuild
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 
 /// The sections that Redis has as well.
 extension InfoReport {

@@ -1,9 +1,9 @@
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// The text of INFO: sections of `name:value` lines, under the names that Redis' tools look for.
 ///

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Records
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRecords
 
 /// The admins who wait to hear what the replicas of a key hold. Confined to its shard.
 ///

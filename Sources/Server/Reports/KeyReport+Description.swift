@@ -1,10 +1,10 @@
-internal import Admin
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import PeerProtocol
-internal import RESP
+internal import MartletAdmin
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 // From what the engine tells of a replica's copy to what admins read.
 
@@ -19,7 +19,7 @@ extension KeyReport.Replica.Copy {
 }
 
 extension KeyReport.Replica.Object {
-    init(_ object: Objects.Object, nowMs: UInt64) {
+    init(_ object: MartletObjects.Object, nowMs: UInt64) {
         let siblings = object.siblings(nowMs: nowMs)
         self.init(
             context: Self.text(object.context),
@@ -30,7 +30,7 @@ extension KeyReport.Replica.Object {
     }
 
     /// The entry that GET shows: the latest register, or with counters alone the latest of them.
-    private static func winner(of object: Objects.Object) -> Entry? {
+    private static func winner(of object: MartletObjects.Object) -> Entry? {
         let registers = object.entries.filter { entry in
             if case .register = entry.content { true } else { false }
         }

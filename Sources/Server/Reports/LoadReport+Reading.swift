@@ -1,8 +1,8 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Platform
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
 
 extension LoadReport {
     init(_ readings: [ShardReading], _ services: NodeServices) {

@@ -1,6 +1,6 @@
-internal import Admin
-internal import Engine
-internal import Essentials
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
 
 extension Metric {
     /// How the members agree on the topology.

@@ -1,4 +1,4 @@
-internal import Admin
+internal import MartletAdmin
 
 extension NodeAdmin {
     func backup() throws(AdminError) -> BackupReport { backups.report }

@@ -1,10 +1,10 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
 
 extension NodeAdmin {
     func hints() throws(AdminError) -> HintReport {

@@ -1,9 +1,9 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Settings
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletSettings
 
 extension NodeAdmin {
     private var topology: Topology { services.reachability.current.topology }

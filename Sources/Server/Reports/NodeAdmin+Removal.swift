@@ -1,9 +1,9 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
 
 extension NodeAdmin {
     /// The control plane gives a change up sooner, and says why.

@@ -1,13 +1,13 @@
-internal import Admin
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import HashSlots
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Settings
+internal import MartletAdmin
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHashSlots
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletSettings
 
 extension NodeAdmin {
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport {

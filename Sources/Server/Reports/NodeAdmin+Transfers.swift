@@ -1,11 +1,11 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 
 /// Partitions that go to other members, and the changes that have them go.
 extension NodeAdmin {

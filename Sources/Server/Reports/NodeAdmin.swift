@@ -1,14 +1,14 @@
-internal import Admin
-internal import Causality
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Settings
-internal import Storage
+internal import MartletAdmin
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletSettings
+internal import MartletStorage
 
 /// What the admin port is told about this node. Any thread that may block.
 final class NodeAdmin: AdminBackend {

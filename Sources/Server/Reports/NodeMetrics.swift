@@ -1,13 +1,13 @@
-internal import Admin
-internal import Engine
-internal import Essentials
-internal import Logging
+internal import MartletAdmin
 internal import MartletBuild
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 
 /// All that a node measures: the one table that Prometheus' text and the JSON of the admin port are
 /// made of. Names are scripted against: they may be added, never changed.

@@ -1,5 +1,5 @@
-internal import Admin
-internal import Engine
+internal import MartletAdmin
+internal import MartletEngine
 
 /// What the node refuses because it has too much to do, and how it holds background work back.
 struct OverloadMetrics {

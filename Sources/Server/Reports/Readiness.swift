@@ -1,8 +1,8 @@
-internal import Essentials
-internal import Membership
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// Whether it makes sense to send this node requests: everything that would make it useless to

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Placement
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlacement
 
 /// Telling operators what becomes of hints.
 extension Shard {

@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 
 /// What clients ask about the whole node: all loops tell what they have counted.
 extension Shard {

@@ -1,5 +1,5 @@
-internal import Engine
-internal import Membership
+internal import MartletEngine
+internal import MartletMembership
 
 /// What one shard has counted, taken on its loop to be added up elsewhere.
 struct ShardFigures: Sendable {

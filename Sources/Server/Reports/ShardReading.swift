@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 /// What metrics are made of, as one shard's loop has it.
 struct ShardReading: Sendable {

@@ -1,6 +1,6 @@
-internal import Admin
-internal import Essentials
-internal import Storage
+internal import MartletAdmin
+internal import MartletEssentials
+internal import MartletStorage
 internal import Synchronization
 
 /// What the storage engine and its log measure.

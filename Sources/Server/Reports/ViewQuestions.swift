@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Membership
+internal import MartletEssentials
+internal import MartletMembership
 
 /// Whom one member sees.
 struct MemberView: Sendable {

@@ -1,11 +1,11 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// Reads keys in the order of their positions, as a quorum of replicas holds them: this node's own
 /// on a worker, others' by asking them. `ScanRound` says what is to be done.
@@ -186,7 +186,7 @@ final class KeyReader {
         }
         guard
             case .session(let command, let arguments) =
-                Commands.Invocation.interpret(arguments: arguments)
+                MartletCommands.Invocation.interpret(arguments: arguments)
         else { return answer(.error("ERR a peer sent a command about keys as one about a node")) }
         if command == .scan {
             answerScan(arguments, answer)

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
+internal import MartletSettings
 
 /// Drives one page of a scan. Lives as long as something is under way for it.
 ///

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import HashSlots
-internal import Placement
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHashSlots
+internal import MartletPlacement
+internal import MartletRESP
 
 /// CLUSTER COUNTKEYSINSLOT and CLUSTER GETKEYSINSLOT: the live keys of one hash slot, which are one
 /// range of positions.

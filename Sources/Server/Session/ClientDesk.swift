@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// The clients of one loop, and what they share there. Confined to its loop.
 final class ClientDesk {

@@ -1,7 +1,7 @@
-internal import Commands
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 
 /// Which clients CLIENT LIST shows and CLIENT KILL closes: all that meet every condition.
 struct ClientFilter: Sendable {

@@ -1,12 +1,12 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Records
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletSettings
 
 /// What clients' connections ask of the shard that they live on.
 protocol ClientHost: AnyObject {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 internal import Synchronization
 
 /// The listings of clients that were asked for on one loop. They are made one after the other, some

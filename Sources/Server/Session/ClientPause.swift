@@ -1,5 +1,5 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 
 /// `CLIENT PAUSE`: until when clients' commands wait, and who waits.
 ///

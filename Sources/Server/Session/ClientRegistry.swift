@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Logging
-internal import Platform
-internal import RESP
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRESP
 internal import Synchronization
 
 /// What is known of one client, for CLIENT LIST and INFO. Confined to its session's loop.

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// Commands about the connection, the server or the cluster: when they run, and who runs them.
 extension ClientSession {
@@ -51,7 +51,7 @@ extension ClientSession {
 
     /// As in Redis, what cannot be a command at all is said to be none before the password is
     /// asked for; the rest must not tell anything.
-    func mustAuthenticate(before invocation: Commands.Invocation) -> Bool {
+    func mustAuthenticate(before invocation: MartletCommands.Invocation) -> Bool {
         guard desk.configuration.password.isSet else {
             // It was taken back meanwhile.
             setAuthenticated(true)

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 
 extension ClientSession {
     /// This client as CLIENT LIST and CLIENT INFO show it. Channels and tracking, which Martlet has

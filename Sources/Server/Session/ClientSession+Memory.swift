@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Platform
-internal import Settings
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletSettings
 
 // Keeps what all clients together make the node hold within `client-memory`.
 //

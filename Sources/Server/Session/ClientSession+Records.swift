@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// What is kept of commands that were answered.
 extension ClientSession {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Logging
-internal import Platform
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
 
 /// Replies that the client has not read.
 ///

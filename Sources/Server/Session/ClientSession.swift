@@ -1,12 +1,12 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import PeerProtocol
-internal import Platform
-internal import RESP
-internal import Records
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPeerProtocol
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletSettings
 
 /// A client's connection: cuts its bytes into commands, brings each to where it is carried out, and
 /// writes the replies in the order of the commands.
@@ -55,7 +55,7 @@ final class ClientSession: StreamHandler {
     /// A command that waits for that.
     var held: (id: CommandID, arguments: [[UInt8]])?
     /// A command that waits for the end of `CLIENT PAUSE`.
-    private var paused: (invocation: Commands.Invocation, command: CommandID?)?
+    private var paused: (invocation: MartletCommands.Invocation, command: CommandID?)?
     /// The words of a command that the session carries out itself, while it begins.
     var spoken: [[UInt8]] = []
     var transaction = SessionTransaction()
@@ -298,7 +298,7 @@ final class ClientSession: StreamHandler {
     }
 
     /// Keeps the command for when the pause ends; nothing more is read until then.
-    private func waitForPause(_ invocation: Commands.Invocation) {
+    private func waitForPause(_ invocation: MartletCommands.Invocation) {
         paused = (invocation, pending.command)
         isTurnOver = true
         desk.pause.add(self)
@@ -312,7 +312,7 @@ final class ClientSession: StreamHandler {
         perform(held.invocation)
     }
 
-    func perform(_ invocation: Commands.Invocation) {
+    func perform(_ invocation: MartletCommands.Invocation) {
         switch invocation {
         case .key(let request):
             let sequence = pending.append(

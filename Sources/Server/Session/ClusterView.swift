@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Platform
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
 
 /// The cluster as Redis Cluster's clients want to see it: masters with ranges of slots, and their
 /// replicas.

@@ -1,4 +1,4 @@
-internal import Commands
+internal import MartletCommands
 
 /// How long the commands of each kind took, and how many of them failed.
 struct CommandLatencies: Sendable {

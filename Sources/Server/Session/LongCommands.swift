@@ -1,6 +1,6 @@
-internal import Commands
-internal import Essentials
-internal import Platform
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Commands on so many keys that a part of them is begun in each pass of the loop, and those that
 /// work long on what they have read: other clients do not wait for all of one.

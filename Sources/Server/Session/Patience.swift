@@ -1,4 +1,4 @@
-internal import RESP
+internal import MartletRESP
 internal import Synchronization
 
 /// Answers once: with what comes first, the answer or the end of the time for it. Any thread.

@@ -1,6 +1,6 @@
-internal import Commands
-internal import Essentials
-internal import RESP
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletRESP
 
 /// The commands of one session whose replies have not been written, in the order of their arrival.
 ///

@@ -1,5 +1,5 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 
 /// What a connection has said between `MULTI` and `EXEC`.
 ///

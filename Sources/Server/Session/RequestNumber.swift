@@ -1,4 +1,4 @@
-internal import Engine
+internal import MartletEngine
 
 /// Names a command under way towards the data planes: the loop of its session, the session, and the
 /// command's place in the session's order.

@@ -1,12 +1,12 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 
 extension RequestParser {
     /// The command that stands ready, and its name. Mutating, so that a session's parser is read
     /// where it is: it would be copied else, since nobody can know that it stays the same.
-    mutating func interpret() -> (Keyword, CommandID?, Commands.Invocation) {
+    mutating func interpret() -> (Keyword, CommandID?, MartletCommands.Invocation) {
         var command: CommandID?
-        let invocation = Commands.Invocation.interpret(self, command: &command)
+        let invocation = MartletCommands.Invocation.interpret(self, command: &command)
         return (keyword(0), command, invocation)
     }
 

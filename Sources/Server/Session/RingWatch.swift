@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Membership
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
 
 /// What `CLUSTER SLOTS` depends on, as a client that has said `RINGWATCH` last heard of it.
 struct RingWatch: Equatable {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Platform
-internal import RESP
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
 
 /// The client sessions of one loop, by number. Confined to its loop.
 struct SessionTable {

@@ -1,5 +1,5 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 
 /// What a client has said since `MULTI`, what it watches, and what is being carried out of it.
 struct SessionTransaction {

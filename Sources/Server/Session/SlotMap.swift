@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// The masters that `CLUSTER SLOTS` shows in cluster mode at one moment, and this node's slots.
 struct SlotMap {

@@ -1,5 +1,5 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 internal import Synchronization
 
 /// The commands that took longest, newest first, bounded: SLOWLOG. Any thread.

@@ -1,5 +1,5 @@
-internal import Commands
-internal import RESP
+internal import MartletCommands
+internal import MartletRESP
 
 /// An `EXEC` or a `WATCH` that is being carried out: gathers the replies to what the session has
 /// begun for it, in the order in which that was begun, and makes one reply of them.

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 /// How much of a client's commands is begun before others have their turn.
 ///

@@ -1,9 +1,9 @@
-internal import Backups
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Records
-internal import Storage
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRecords
+internal import MartletStorage
 
 /// What the backups in a folder hold. Restore, check and list all go through here.
 extension BackupFolder {

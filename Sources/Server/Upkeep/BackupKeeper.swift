@@ -1,11 +1,11 @@
-internal import Admin
-internal import Backups
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletAdmin
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// Makes backups of this node's data, and looks after them: one thing at a time, on a thread that

@@ -1,6 +1,6 @@
-internal import Logging
-internal import Platform
-internal import Settings
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletSettings
 internal import Synchronization
 
 /// Shares out what the system lets the process open, so that no crowd of clients takes what the

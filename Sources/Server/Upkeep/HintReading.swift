@@ -1,9 +1,9 @@
-internal import Engine
-internal import Essentials
-internal import Hashing
-internal import Placement
-internal import Records
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHashing
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletStorage
 
 /// Reads of the hints family.
 enum HintReading {

@@ -1,11 +1,11 @@
-internal import Causality
-internal import Engine
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 
 /// The census taker: counts the keys of one partition after the other, round and round.
 ///

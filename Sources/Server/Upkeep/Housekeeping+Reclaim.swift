@@ -1,10 +1,10 @@
-internal import Engine
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletEngine
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 internal import Synchronization
 
 /// Getting space back: while the disk is nearly full, one partition after the other; where

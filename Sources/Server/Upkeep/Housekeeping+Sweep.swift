@@ -1,11 +1,11 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 
 /// The sweeper: a slow walk over all records that finds payloads past their deadlines.
 ///

@@ -1,12 +1,12 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Platform
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletStorage
 internal import Synchronization
 
 /// What has to be done now and then for the whole node: watching free space and memory, laying the

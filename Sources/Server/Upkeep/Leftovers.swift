@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// Finds where tables still have what this node has given up, so that its space comes back.
 ///

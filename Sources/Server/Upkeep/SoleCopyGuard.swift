@@ -1,10 +1,10 @@
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Storage
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletStorage
 internal import Synchronization
 
 /// Holds up a move that would lose keys which `--recover yes` can still save.

@@ -1,7 +1,7 @@
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Which keys no other member has a copy of.
 extension Topology {

@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Essentials
-internal import Placement
-internal import Records
-internal import Storage
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletStorage
 
 /// Reads of the trees family.
 enum TreeReading {

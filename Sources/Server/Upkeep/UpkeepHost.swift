@@ -1,12 +1,12 @@
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Placement
-internal import Platform
-internal import Records
-internal import Settings
-internal import Storage
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRecords
+internal import MartletSettings
+internal import MartletStorage
 
 /// What the node's upkeep asks of a shard.
 protocol UpkeepHost: AnyObject {

@@ -1,11 +1,11 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// A write is acknowledged only when w replicas hold it, pw of them primaries, dw of them past an
 /// fsync; with `wal-sync always` all of them past one.

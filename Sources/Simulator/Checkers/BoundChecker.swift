@@ -1,4 +1,4 @@
-internal import Engine
+internal import MartletEngine
 
 /// Every queue stays within its bound, and nothing is left in any of them in the end.
 final class BoundChecker: Checker {

@@ -1,7 +1,7 @@
-internal import Causality
-internal import Engine
-internal import Objects
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
 
 /// Causally later values win, and only they do: no replica ever stores a value beside one that has
 /// seen it; and in the end every value that is gone was seen by a write that is known.

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// An admin who is told that a change is made finds it in the topology, and no change is made that
 /// has to be refused: partitions do not move while they hold data, and nobody takes the place of a

@@ -1,5 +1,5 @@
-internal import Engine
-internal import Records
+internal import MartletEngine
+internal import MartletRecords
 
 /// One rule that must hold in every run, whatever goes wrong.
 ///

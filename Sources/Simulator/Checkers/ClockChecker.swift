@@ -1,4 +1,4 @@
-internal import Membership
+internal import MartletMembership
 
 /// Nodes that go by the members' common clock agree on the time, whatever their own clocks say: to
 /// a second and as long as messages take.

@@ -1,8 +1,8 @@
-internal import Causality
-internal import Engine
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// A context speaks of no more actors than its bound, or than have values that live; and a client's
 /// holds no more dots beyond gaps than values it may yet have to replace.

@@ -1,9 +1,9 @@
-internal import Engine
-internal import Hashing
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletEngine
+internal import MartletHashing
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// After healing, all replicas of a key hold the same bytes, in memory as on disk, and all replicas
 /// of a partition come to the same digest of it.

@@ -1,5 +1,5 @@
-internal import Objects
-internal import Records
+internal import MartletObjects
+internal import MartletRecords
 
 /// Where all is well and nobody writes, DBSIZE is the number of keys that have a value.
 final class CountChecker: Checker {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Objects
-internal import Records
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
 
 /// A counter is exactly the sum of the increments that were acknowledged, and of some of those
 /// whose outcome is unknown: none is lost and none counts twice.

@@ -1,7 +1,7 @@
-internal import Causality
-internal import Engine
-internal import Objects
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
 
 /// What disks have lost for good: the only excuse for a lost write.
 struct Damage {

@@ -1,7 +1,7 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
 
 /// No acknowledged write is lost: in the end it is there, or something that has seen it.
 ///

@@ -1,5 +1,5 @@
-internal import Engine
-internal import RESP
+internal import MartletEngine
+internal import MartletRESP
 
 /// What was written with a deadline is not read after it, whatever the clocks say, unless another
 /// write to the key may live longer.

@@ -1,5 +1,5 @@
-internal import Engine
-internal import Records
+internal import MartletEngine
+internal import MartletRecords
 
 /// When fallbacks have taken part in what happened to keys.
 struct FallbackUses {

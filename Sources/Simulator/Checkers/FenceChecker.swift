@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Membership
-internal import PeerProtocol
-internal import Placement
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A replica does nothing for a coordinator by whose topology others hold the key: the two would
 /// disagree about who has what, or about what was flushed. Nor does a request go on with a replica

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Engine
-internal import Membership
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What was written before a flush is gone once the flush is confirmed, from answers, disks and
 /// hints; what is acknowledged to clients who asked after the last one is there in the end. A node

@@ -1,6 +1,6 @@
-internal import Causality
-internal import Engine
-internal import Essentials
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
 
 /// A command that was answered is not begun any more, and none is begun at two nodes.
 ///

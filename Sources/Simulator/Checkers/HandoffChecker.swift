@@ -1,6 +1,6 @@
-internal import Causality
-internal import Engine
-internal import Objects
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
 
 /// Hints bring every write to every replica, without anybody reading: once they are delivered, all
 /// replicas of a key know of each acknowledged write whose coordinator cannot have forgotten who

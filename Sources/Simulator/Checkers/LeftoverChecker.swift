@@ -1,7 +1,7 @@
-internal import Engine
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Who has given keys up keeps none of them: they would come back one day.
 final class LeftoverChecker: Checker {

@@ -1,4 +1,4 @@
-internal import Engine
+internal import MartletEngine
 
 /// Everybody is answered: within the request's time while faults last, unless the node ends or
 /// stands still; and once everything is healed, the cluster comes to rest within a bound.

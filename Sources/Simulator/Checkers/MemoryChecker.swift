@@ -1,4 +1,4 @@
-internal import Membership
+internal import MartletMembership
 
 /// A node takes itself for one that has forgotten dots only where its disk has lost something: for
 /// each time all its keys go on under new actors.

@@ -1,8 +1,8 @@
-internal import Causality
-internal import Engine
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// A read from enough primaries sees every write that enough of them had acknowledged before it
 /// began (pr + pw > n), and everything that an earlier quorum read has shown, since that repairs

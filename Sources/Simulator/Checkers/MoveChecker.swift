@@ -1,9 +1,9 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A partition goes on to its next stage only when no request from before the present one is under
 /// way; and its newcomer is read only when it has, past an fsync, what any replica had as filling

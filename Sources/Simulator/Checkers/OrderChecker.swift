@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What one client does to a key that nobody else writes to takes effect once and in the client's
 /// order: each reply is the one that follows from all before it, whatever nodes the client has gone

@@ -1,8 +1,8 @@
-internal import Engine
-internal import Histories
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletEngine
+internal import MartletHistories
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What clients see of plain commands is what the guarantees promise: see `PlainJudge`, which knows
 /// nothing of the engine.

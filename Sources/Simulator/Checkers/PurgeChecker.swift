@@ -1,9 +1,9 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What tombstones stood for does not return once they are purged, whoever has been away, and
 /// whatever was on its way.

@@ -1,9 +1,9 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// Every value that a client reads was written to that key by somebody, before; a DGET's values
 /// are exactly those that its context knows of and that nothing in the context replaces.

@@ -1,5 +1,5 @@
-internal import Engine
-internal import RESP
+internal import MartletEngine
+internal import MartletRESP
 
 /// Who is refused for want of replicas is told of a number that the request runs under, and of
 /// fewer than that: nobody is refused for what a policy of other keys asks for.

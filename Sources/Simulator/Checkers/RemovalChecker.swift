@@ -1,9 +1,9 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What is removed does not return: a replica's context only grows, and what the context covers
 /// does not come back; what an acknowledged DPUT or DDEL had seen is gone in the end.

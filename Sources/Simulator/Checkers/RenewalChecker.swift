@@ -1,6 +1,6 @@
-internal import Engine
-internal import Objects
-internal import Records
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
 
 /// A counter that was created after its key had expired does not fall under the old deadline: see
 /// `Renewals`, whose keys have one deadline and then one increment.

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Objects
-internal import Records
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
 
 /// Replicas become the same by themselves: nobody has read a key, and no hint is on its way.
 final class RepairChecker: Checker {

@@ -1,8 +1,8 @@
-internal import AntiEntropy
-internal import Engine
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Replicas that hold the same of a partition have the same root, by whichever way it has come to
 /// each, and whoever has dropped a payload at its deadline already.

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Histories
-internal import Records
+internal import MartletEngine
+internal import MartletHistories
+internal import MartletRecords
 
 /// A scan shows each key that was there before it and stays, once, and none that was removed: see
 /// `ScanJudge`.

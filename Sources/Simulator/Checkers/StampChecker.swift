@@ -1,8 +1,8 @@
-internal import Causality
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
 
 /// What a node writes is stamped later than all that it holds of the key or has held in this life.
 final class StampChecker: Checker {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Objects
-internal import RESP
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRESP
 
 /// While none of a key's primaries runs nobody says that the key is absent: hints may tell of what
 /// was written, and that it was removed, and else there is nobody who knows.

@@ -1,5 +1,5 @@
-internal import Engine
-internal import Membership
+internal import MartletEngine
+internal import MartletMembership
 
 /// Two admins never make two topologies: what nodes serve by in one epoch is the same for all, and
 /// after healing all serve by the same epoch.

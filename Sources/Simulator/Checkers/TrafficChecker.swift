@@ -1,4 +1,4 @@
-internal import Records
+internal import MartletRecords
 
 /// What comparing sends is bounded by what differs: once all is well, no replica is sent a record
 /// that it has long had, and none the same record again and again.

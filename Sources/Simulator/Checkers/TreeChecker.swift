@@ -1,9 +1,9 @@
-internal import AntiEntropy
-internal import Engine
-internal import Membership
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletAntiEntropy
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// What a start finds as its trees is what the disk holds, whatever the last run has ended by.
 final class TreeChecker: Checker {

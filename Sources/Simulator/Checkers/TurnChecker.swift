@@ -1,7 +1,7 @@
-internal import Engine
-internal import Essentials
-internal import PeerProtocol
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
 
 /// What waits for a batch leaves in the order in which the data plane has said it: a replica that
 /// hears of the second write to a key before the first would seem to be behind.

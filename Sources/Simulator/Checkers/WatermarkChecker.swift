@@ -1,8 +1,8 @@
-internal import Causality
-internal import Engine
-internal import Membership
-internal import Objects
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRecords
 
 /// A node that purges a tombstone has a watermark at or after the timestamp of every value that the
 /// tombstone superseded. Otherwise such a value would return from an old directory.

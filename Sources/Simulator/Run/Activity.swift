@@ -1,4 +1,4 @@
-internal import Membership
+internal import MartletMembership
 
 /// What clients, operators and background work do in a run, besides faults and topology changes.
 enum Activity: String, CaseIterable {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 /// What admins do to the topology while everything else goes wrong, by mistake or not.
 struct Administration {

@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// Faults that lie in wait: most moments are harmless, and chance alone seldom meets the others.
 struct Ambushes {

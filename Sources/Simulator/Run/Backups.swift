@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 /// Copies of nodes' disks from any moment of a run, and the fault that restores one.
 struct Backups {

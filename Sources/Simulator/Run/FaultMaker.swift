@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import RESP
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
 
 /// Makes things go wrong in a cluster, and right again after a while.
 ///

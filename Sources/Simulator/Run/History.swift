@@ -1,8 +1,8 @@
-internal import Causality
-internal import Engine
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// What clients asked for and what came of it.
 struct History {

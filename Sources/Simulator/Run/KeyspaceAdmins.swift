@@ -1,5 +1,5 @@
-internal import Engine
-internal import Membership
+internal import MartletEngine
+internal import MartletMembership
 
 /// Admins who set keyspaces before clients come, and change them while everything else goes wrong.
 final class KeyspaceAdmins {

@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Membership
-internal import Placement
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
 
 /// The keyspaces that a seed draws for a run, and how often admins change them.
 ///

@@ -1,6 +1,6 @@
-internal import Consensus
-internal import Engine
-internal import Membership
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletMembership
 
 /// Holds back a fault or an action at a moment when it could take the last readable copy of a key,
 /// or the majority of the voters. No cluster recovers from that without an operator.

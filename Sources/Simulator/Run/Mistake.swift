@@ -1,5 +1,5 @@
-internal import Consensus
-internal import Engine
+internal import MartletConsensus
+internal import MartletEngine
 
 /// Which of the machines makes a mistake on purpose.
 enum Mistake: Sendable {

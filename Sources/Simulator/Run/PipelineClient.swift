@@ -1,7 +1,7 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
 
 /// A client that writes many commands to one connection before it reads the first reply, and opens
 /// another one when that breaks.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a seed draws for the clients that send many commands at once.
 struct PipelinePlan {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Draws commands: all that there are on keys, with their options.
 struct PipelineWords {

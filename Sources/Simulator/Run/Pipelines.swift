@@ -1,8 +1,8 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
 
 /// The clients of a run that send many commands at once, each on one connection.
 final class Pipelines {

@@ -1,7 +1,7 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 /// What a seed draws besides for a run with faults that are aimed at the log.
 struct StormPlan {

@@ -1,6 +1,6 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
 
 /// The full mix: a run about data without an injected bug draws a random subset of all faults and
 /// actions, so that every two of them meet in some runs. Its kind only says what it is sure to

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Placement
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
 
 /// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
 struct Plan {

@@ -1,5 +1,5 @@
-internal import Consensus
-internal import Engine
+internal import MartletConsensus
+internal import MartletEngine
 
 /// The rules that each injected bug breaks by its nature. A rule that fails only as a side effect,
 /// such as a time limit in a cluster that the bug has confused, is not listed.

@@ -1,5 +1,5 @@
-internal import Consensus
-internal import Engine
+internal import MartletConsensus
+internal import MartletEngine
 
 /// A mistake that the engine can make on purpose, and how far the simulator may have to search for
 /// it: what shows that the checkers would find it if somebody made it by accident.

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Objects
-internal import Placement
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
 
 /// A client whose keys expire, and who creates each of them again as a counter as soon as one
 /// replica has purged it. The others may still hold the tombstone then.

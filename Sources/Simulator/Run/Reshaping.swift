@@ -1,8 +1,8 @@
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import Records
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 
 /// Members that join, leave and change their weights while clients write and everything else goes
 /// wrong.

@@ -1,11 +1,11 @@
-internal import Causality
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Objects
-internal import RESP
-internal import Records
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
 
 /// The last part of a run: a node is restored from a backup of any earlier moment, in a cluster
 /// that has since moved partitions, overwritten and deleted keys, and purged their tombstones.

@@ -1,7 +1,7 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
 
 /// Clients who write to one key at the same moment, mostly each through a node of its own, and read
 /// it at once, while what that node is to hear comes late.

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a run is sure to have. Runs about data draw a random subset of everything else besides.
 public enum RunKind: String, CaseIterable, Sendable {

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Histories
-internal import Placement
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHistories
+internal import MartletPlacement
+internal import MartletRESP
 
 /// A client that goes through all keys, page by page, at one node or another: by SCAN, KEYS or
 /// RANDOMKEY, or as `martlet-dump export` does: by SCAN, and DEXPORT of each key.

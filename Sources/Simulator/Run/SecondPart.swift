@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import RESP
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
 
 /// What some runs do once everything is healed and checked: they flush all data while clients write
 /// and links break, let nodes join the empty cluster and one leave it, and write again.

@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// One run of clients on a cluster that is made to suffer, all drawn from one seed.
 ///

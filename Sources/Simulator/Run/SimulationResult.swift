@@ -1,4 +1,4 @@
-internal import Engine
+internal import MartletEngine
 
 /// What came of one seed.
 public struct SimulationResult: Sendable {

@@ -1,6 +1,6 @@
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 // Members that come and go in the storm.
 

@@ -1,7 +1,7 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 // After the storm: what was asked for comes about, and all agree.
 

@@ -1,7 +1,7 @@
-internal import Consensus
-internal import Engine
-internal import Essentials
-internal import Membership
+internal import MartletConsensus
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 
 /// What happens in runs about agreement: members come and go, admins are each other's rivals, and
 /// whoever has just voted, led or confirmed is likely to end at that moment. Runs about data use

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import RESP
-internal import Records
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// What clients ask for: their keys, their commands, and what they remember of the answers.
 struct Workload {

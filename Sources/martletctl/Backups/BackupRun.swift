@@ -1,6 +1,6 @@
-internal import Backups
-internal import Essentials
-internal import Platform
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Has all members do the same, and waits for them.
 struct BackupRun {

@@ -1,5 +1,5 @@
-internal import Backups
-internal import Essentials
+internal import MartletBackups
+internal import MartletEssentials
 
 /// The backups that the current members can see in a directory, and who can read each of them.
 ///

@@ -1,6 +1,6 @@
-internal import Backups
-internal import Essentials
-internal import Platform
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// What `martletctl backup` prints.
 enum BackupText {

@@ -1,4 +1,4 @@
-internal import Platform
+internal import MartletPlatform
 
 extension Command {
     static let help = Command(

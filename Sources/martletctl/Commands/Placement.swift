@@ -1,6 +1,6 @@
-internal import Essentials
-internal import Placement
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
 
 extension Command {
     static let placement = Command(

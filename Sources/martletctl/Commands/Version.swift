@@ -1,6 +1,6 @@
-internal import Essentials
 internal import MartletBuild
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 extension Command {
     static let version = Command(

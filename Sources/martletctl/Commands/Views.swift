@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Who sees whom, as a matrix: a line for each member that answered, a column for each member.
 enum ViewText {

@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Has a cluster follow its load: looks at it, asks the policy, and carries out what that says.
 ///

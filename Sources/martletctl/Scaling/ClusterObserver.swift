@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// Asks the members of one cluster for their figures, through whichever of them are there.
 struct ClusterObserver {

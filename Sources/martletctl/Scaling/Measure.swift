@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What a cluster can have too much of. Each may have a threshold.
 enum Measure: String, CaseIterable, Sendable {

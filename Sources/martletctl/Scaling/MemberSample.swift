@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// What one member's metrics say at one moment. Most count from its start: the difference of two
 /// samples is its load.

@@ -1,6 +1,6 @@
-internal import Essentials
 internal import Glibc
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// The program that an operator has given to start nodes, and to clean up after them.
 ///

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Decides when a cluster gets one more member, one less, or other weights.
 ///

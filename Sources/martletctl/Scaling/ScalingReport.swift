@@ -1,5 +1,5 @@
-internal import Essentials
-internal import Platform
+internal import MartletEssentials
+internal import MartletPlatform
 
 /// One line of what an autoscaler has decided or done, with the figures behind it.
 struct ScalingReport {

@@ -1,4 +1,4 @@
-internal import Essentials
+internal import MartletEssentials
 
 /// Finds the member whose weight does not fit what its machine can do.
 ///

@@ -1,5 +1,5 @@
-import Essentials
-import PeerProtocol
+import MartletEssentials
+import MartletPeerProtocol
 
 /// What attackers, broken clients and lost programs send: known seeds, and what comes of them by
 /// cutting, joining and flipping. The same numbers give the same bytes.

@@ -1,6 +1,6 @@
-import Essentials
 import Foundation
-import RESP
+import MartletEssentials
+import MartletRESP
 
 /// Values that nobody changes, so that there is something to copy, and to miss afterwards.
 struct Ballast {

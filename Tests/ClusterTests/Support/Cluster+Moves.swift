@@ -1,5 +1,5 @@
-import Essentials
-import RESP
+import MartletEssentials
+import MartletRESP
 
 /// Partitions on their way, and what members know of that.
 extension Cluster {

@@ -1,5 +1,5 @@
 import Foundation
-import RESP
+import MartletRESP
 
 /// Some nodes that have joined into one cluster. The first founded it.
 final class Cluster {

@@ -1,7 +1,7 @@
-import Essentials
-import Hashing
-import PeerProtocol
-import Platform
+import MartletEssentials
+import MartletHashing
+import MartletPeerProtocol
+import MartletPlatform
 
 /// Somebody who knows the cluster's secret and says that he is one of its members.
 struct PeerImpostor: Sendable {

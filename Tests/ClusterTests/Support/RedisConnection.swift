@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 
 /// A client of our own: blocking, without retries, and able to send what no client should.
 ///

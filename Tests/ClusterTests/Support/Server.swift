@@ -1,5 +1,5 @@
 import Foundation
-import RESP
+import MartletRESP
 
 /// One `martlet` process with its data directory, ports and logs; it may be ended and started
 /// again, and is at the same addresses then.

@@ -1,6 +1,6 @@
-import Essentials
+import MartletEssentials
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Raft's safety properties (thesis, figure 3.2), held against everything that happens.
 struct Checks {

@@ -1,6 +1,6 @@
-import Essentials
+import MartletEssentials
 
-@testable import Consensus
+@testable import MartletConsensus
 
 /// Raft nodes with a network and disks that a test or a seed controls, in virtual time.
 ///

@@ -1,13 +1,13 @@
-import AntiEntropy
-import Commands
-import Essentials
-import Membership
-import PeerProtocol
-import RESP
-import Records
+import MartletAntiEntropy
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPeerProtocol
+import MartletRESP
+import MartletRecords
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// A replica whose disk answers when the test lets it.
 struct Replica {
@@ -71,7 +71,8 @@ struct Replica {
 
     /// - Parameter client: whose command it is; replies are found under it.
     mutating func request(
-        _ key: String, _ operation: Commands.Operation = .get, client: UInt64 = 1, r: Int = 1,
+        _ key: String, _ operation: MartletCommands.Operation = .get, client: UInt64 = 1,
+        r: Int = 1,
         w: Int = 1, timeoutMs: UInt32
     ) {
         apply(

@@ -1,11 +1,11 @@
-import Essentials
-import Membership
-import Objects
-import Placement
-import Records
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRecords
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// What a scenario does to a cluster, and what it asks to see of it.
 extension ScenarioPlayer {

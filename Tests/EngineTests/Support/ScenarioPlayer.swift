@@ -1,12 +1,12 @@
-import Commands
-import Essentials
-import Membership
-import Objects
-import Placement
-import RESP
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRESP
 
-@testable import Engine
-@testable import Simulator
+@testable import MartletEngine
+@testable import MartletSimulator
 
 /// Carries out the commands of scenario files:
 ///

@@ -1,12 +1,12 @@
-import Causality
-import Essentials
-import Hashing
-import Membership
-import Objects
-import PeerProtocol
+import MartletCausality
+import MartletEssentials
+import MartletHashing
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
 
-@testable import Commands
-@testable import Engine
+@testable import MartletCommands
+@testable import MartletEngine
 
 extension Format {
     static let all = [

@@ -1,4 +1,4 @@
-import Essentials
+import MartletEssentials
 
 /// Bytes that are nearly right: valid samples that were cut, joined, flipped and stretched, and now
 /// and then bytes out of nowhere. The same seed gives the same bytes.

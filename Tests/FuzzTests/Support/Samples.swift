@@ -1,13 +1,13 @@
-import Causality
-import Consensus
-import Engine
-import Essentials
-import Membership
-import Objects
-import PeerProtocol
-import Placement
+import MartletCausality
+import MartletConsensus
+import MartletEngine
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
 
-@testable import Commands
+@testable import MartletCommands
 
 /// Valid values of every format, from which inputs are made.
 enum Samples {

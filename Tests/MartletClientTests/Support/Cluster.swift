@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 
 @testable import MartletClient
 

@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 import Testing
 
 @testable import MartletClient
@@ -6,12 +6,12 @@ import Testing
 /// One call of a typed function: the words it sends, and what it makes of an answer.
 struct CommandCase: Sendable, CustomTestStringConvertible {
     let words: String
-    let reply: RESP.Reply
+    let reply: MartletRESP.Reply
     /// Makes the call, and tells whether it returned what it should.
     let run: @Sendable (Martlet) async throws -> Bool
 
     init<Value: Equatable & Sendable>(
-        _ words: String, _ reply: RESP.Reply, _ expected: Value,
+        _ words: String, _ reply: MartletRESP.Reply, _ expected: Value,
         _ call: @escaping @Sendable (Martlet) async throws -> Value
     ) {
         self.words = words

@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 import Synchronization
 
 @testable import MartletClient
@@ -6,7 +6,7 @@ import Synchronization
 /// Answers commands as the test says, and keeps them.
 final class Recorder: Carrier {
     private struct State {
-        var replies: [RESP.Reply]
+        var replies: [MartletRESP.Reply]
         var commands: [Command] = []
         var timeouts: [Duration] = []
         var released: [Lease.ID] = []
@@ -15,7 +15,7 @@ final class Recorder: Carrier {
     private let state: Mutex<State>
     let slots: SlotTable?
 
-    init(_ replies: [RESP.Reply], slots: SlotTable? = nil) {
+    init(_ replies: [MartletRESP.Reply], slots: SlotTable? = nil) {
         state = Mutex(State(replies: replies))
         self.slots = slots
     }
@@ -37,7 +37,7 @@ final class Recorder: Carrier {
 
     func carry(
         _ command: Command, within timeout: Duration
-    ) async throws(ClientError) -> RESP.Reply {
+    ) async throws(ClientError) -> MartletRESP.Reply {
         let reply = state.withLock { state in
             state.commands.append(command)
             state.timeouts.append(timeout)

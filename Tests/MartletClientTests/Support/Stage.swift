@@ -1,4 +1,4 @@
-import RESP
+import MartletRESP
 
 @testable import MartletClient
 
@@ -15,7 +15,7 @@ struct Stage {
     private(set) var dialled: [(connection: ConnectionID, endpoint: Endpoint)] = []
     /// Commands that were sent and not answered yet, in their order.
     private(set) var sent: [(connection: ConnectionID, words: [String])] = []
-    private(set) var answers: [CallID: Result<RESP.Reply, ClientError>] = [:]
+    private(set) var answers: [CallID: Result<MartletRESP.Reply, ClientError>] = [:]
     private(set) var events: [ClientEvent] = []
     private(set) var hasStopped = false
     /// How often the switchboard wanted to be woken.
@@ -162,7 +162,7 @@ struct Stage {
     }
 
     /// Answers the oldest command of this name, and refuses those before it on its connection.
-    mutating func answer(_ name: String, _ reply: RESP.Reply) {
+    mutating func answer(_ name: String, _ reply: MartletRESP.Reply) {
         guard let connection = connection(of: name) else { return }
         while let next = sent.first(where: { $0.connection == connection }), next.words[0] != name {
             answer(connection, .error("ERR not now"))
@@ -177,7 +177,7 @@ struct Stage {
     }
 
     /// Answers the oldest command at `node`, and refuses questions for the slots that are older.
-    mutating func reply(from node: Int, _ reply: RESP.Reply) {
+    mutating func reply(from node: Int, _ reply: MartletRESP.Reply) {
         guard let connection = connection(to: node) else { return }
         while sent.first(where: { $0.connection == connection })?.words[0] == "CLUSTER" {
             answer(connection, .error("ERR not now"))
@@ -185,7 +185,7 @@ struct Stage {
         answer(connection, reply)
     }
 
-    private mutating func answer(_ connection: ConnectionID, _ reply: RESP.Reply) {
+    private mutating func answer(_ connection: ConnectionID, _ reply: MartletRESP.Reply) {
         guard let place = sent.firstIndex(where: { $0.connection == connection }) else { return }
         sent.remove(at: place)
         var bytes: [UInt8] = []
@@ -203,7 +203,7 @@ struct Stage {
     }
 
     /// Answers whoever was asked for the slots.
-    mutating func tellSlots(_ reply: RESP.Reply) {
+    mutating func tellSlots(_ reply: MartletRESP.Reply) {
         let asked = sent.first { $0.words == ["CLUSTER", "SLOTS"] }
         if let asked { answer(asked.connection, reply) }
     }

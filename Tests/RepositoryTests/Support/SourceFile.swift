@@ -17,14 +17,20 @@ struct SourceFile {
     /// The target that the file belongs to: the folder below Sources or Tests.
     var target: String { String(path.split(separator: "/").dropFirst().first ?? "") }
 
-    /// The modules that the file imports.
+    /// The modules that the file imports. Ours are named by their folders, as in Package.swift.
     var imports: [(module: String, line: Int)] {
         codeLines.enumerated().compactMap { index, line in
             guard line.contains("import "),
                 let match = line.firstMatch(of: /^(?:@?[a-z]+ )*import (?:struct )?(\w+)/)
             else { return nil }
-            return (String(match.1), index + 1)
+            return (Self.folder(ofModule: String(match.1)), index + 1)
         }
+    }
+
+    private static let folders = Set(["Sources", "Tests"].flatMap(Repository.names(in:)))
+
+    private static func folder(ofModule module: String) -> String {
+        folders.contains(module) ? module : String(module.trimmingPrefix("Martlet"))
     }
 
     /// Lines of code that `pattern` matches.

@@ -1,6 +1,6 @@
-import Essentials
 import Foundation
-import TestSupport
+import MartletEssentials
+import MartletTestSupport
 
 /// A node's admin port, asked over HTTP.
 struct AdminPort {

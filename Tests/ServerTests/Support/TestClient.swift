@@ -1,5 +1,5 @@
 import Glibc
-import RESP
+import MartletRESP
 import Testing
 
 /// A client's blocking connection to a server on this machine.

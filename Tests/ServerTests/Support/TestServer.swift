@@ -1,5 +1,5 @@
 import Foundation
-import TestSupport
+import MartletTestSupport
 import Testing
 
 /// A server process on free ports of the loopback interface, with a directory of its own.

@@ -1,9 +1,9 @@
-internal import Commands
-internal import Essentials
-internal import Logging
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// HELLO and AUTH: who the client is, and which protocol it speaks.
 struct AuthenticationCommands: CommandHandler {

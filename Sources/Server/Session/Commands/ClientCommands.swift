@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// CLIENT: what a client says about itself and asks about others, those of all loops.
 struct ClientCommands: CommandHandler {

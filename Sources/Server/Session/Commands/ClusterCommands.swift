@@ -1,11 +1,11 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import HashSlots
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletHashSlots
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// CLUSTER: where keys are. Replicas are shown where `cluster-mode` says no.
 struct ClusterCommands: CommandHandler {
@@ -20,7 +20,7 @@ struct ClusterCommands: CommandHandler {
         .clusterMyID: { group, _ in group.answer(group.ownID) },
         // No two nodes have the same slots.
         .clusterMyShardID: { group, _ in group.answer(group.ownID) },
-        .clusterKeySlot: { $0.answer(.integer(Int64(HashSlots.slot(of: $1[2])))) },
+        .clusterKeySlot: { $0.answer(.integer(Int64(MartletHashSlots.slot(of: $1[2])))) },
         .clusterCountKeysInSlot: { $0.askSlot(.clusterCountKeysInSlot, $1) },
         .clusterGetKeysInSlot: { $0.askSlot(.clusterGetKeysInSlot, $1) },
         .clusterReplicas: { $0.listReplicas($1[2]) },

@@ -1,6 +1,6 @@
-internal import Commands
-internal import Platform
-internal import RESP
+internal import MartletCommands
+internal import MartletPlatform
+internal import MartletRESP
 
 /// Commands that a session carries out itself, a group of one subject: what they may use of it.
 ///

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Essentials
-internal import Logging
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletRESP
+internal import MartletSettings
 
 /// CONFIG: the settings of the running server.
 struct ConfigurationCommands: CommandHandler {

@@ -1,8 +1,8 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletRESP
+internal import MartletSettings
 
 /// What a client says about its own connection.
 struct ConnectionCommands: CommandHandler {

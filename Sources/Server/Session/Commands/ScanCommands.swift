@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// Commands about many keys that read them in the order of their positions: SCAN, KEYS, RANDOMKEY,
 /// DBSIZE. `KeyWalk` says what is read for each.
@@ -28,7 +28,7 @@ struct ScanCommands: CommandHandler {
     private static let notGlobal = Reply.error("ERR DGLOBAL takes SCAN, KEYS, RANDOMKEY or DBSIZE")
 
     private func runGlobally(_ words: [[UInt8]]) {
-        switch Commands.Invocation.interpret(arguments: words) {
+        switch MartletCommands.Invocation.interpret(arguments: words) {
         case .session(let id, let arguments) where [.scan, .keys, .randomKey, .dbSize].contains(id):
             run(id, arguments, nil)
         case .failure(let reply) where Self.isGlobal(words[0]): answer(reply)

@@ -1,11 +1,11 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Logging
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// Commands about the whole server.
 struct ServerCommands: CommandHandler {

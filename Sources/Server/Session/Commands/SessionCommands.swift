@@ -1,5 +1,5 @@
-internal import Commands
-internal import Essentials
+internal import MartletCommands
+internal import MartletEssentials
 
 /// The commands that are not about keys: who carries each out.
 enum SessionCommands {

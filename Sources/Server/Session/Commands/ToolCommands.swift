@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Membership
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// What tools ask of every Redis: the answers of a server that has no modules, functions, channels
 /// and users of its own.

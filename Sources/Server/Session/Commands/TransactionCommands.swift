@@ -1,10 +1,10 @@
-internal import Commands
-internal import Engine
-internal import Essentials
-internal import Placement
-internal import Platform
-internal import RESP
-internal import Settings
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
 
 /// `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
 ///
@@ -53,7 +53,7 @@ struct TransactionCommands: CommandHandler {
     ]
 
     /// Keeps a command for `EXEC`; false for one that is carried out at once.
-    func enqueue(_ invocation: Commands.Invocation) -> Bool {
+    func enqueue(_ invocation: MartletCommands.Invocation) -> Bool {
         switch invocation {
         case .session(let id, _):
             if Self.carriedOutAtOnce.contains(id) { return false }
@@ -79,7 +79,7 @@ struct TransactionCommands: CommandHandler {
 
     /// What `EXEC` needs to know of a command is found out now: at its turn there may be a hundred
     /// thousand of them.
-    private func queued(_ invocation: Commands.Invocation) -> QueuedTransaction.Command {
+    private func queued(_ invocation: MartletCommands.Invocation) -> QueuedTransaction.Command {
         let words = (0..<session.parser.argumentCount).map { session.parser.argument($0) }
         var slot: UInt16?
         var consistency: ConsistencyOverride?
@@ -183,7 +183,7 @@ struct TransactionCommands: CommandHandler {
             case .command(let index):
                 state.execution?.expect(.command(index))
                 let words = running.commands[index].words
-                session.perform(Commands.Invocation.interpret(arguments: words))
+                session.perform(MartletCommands.Invocation.interpret(arguments: words))
             case nil: break
             }
         }

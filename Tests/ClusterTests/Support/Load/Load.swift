@@ -1,8 +1,8 @@
-import Essentials
 import Foundation
-import Histories
 import MartletClient
-import RESP
+import MartletEssentials
+import MartletHistories
+import MartletRESP
 import Synchronization
 
 /// Clients that read and write until they are told to stop, and write down all that they asked and

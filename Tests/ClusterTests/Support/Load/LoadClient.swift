@@ -1,5 +1,5 @@
 import Foundation
-import RESP
+import MartletRESP
 
 enum LoadAnswer {
     case reply(Reply)

@@ -1,7 +1,7 @@
-import Essentials
 import Foundation
-import Histories
-import RESP
+import MartletEssentials
+import MartletHistories
+import MartletRESP
 
 /// One client of a load: what it asks next, and what it writes down. Confined to its thread.
 struct LoadWorker {

@@ -1,6 +1,6 @@
 import Dispatch
 import MartletClient
-import RESP
+import MartletRESP
 import Synchronization
 
 /// Scenarios block the threads that tasks would run on.

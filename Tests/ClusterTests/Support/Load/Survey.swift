@@ -1,5 +1,5 @@
-import Histories
-import RESP
+import MartletHistories
+import MartletRESP
 
 /// Reads what each replica of a cluster holds, from that replica alone.
 struct Survey {

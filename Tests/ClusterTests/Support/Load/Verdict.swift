@@ -1,5 +1,5 @@
-import Histories
-import RESP
+import MartletHistories
+import MartletRESP
 import Testing
 
 extension Cluster {

@@ -1,4 +1,4 @@
-import TestSupport
+import MartletTestSupport
 
 /// Where a socket connects to: an address, as it is seen in one network namespace.
 struct Endpoint: Sendable {

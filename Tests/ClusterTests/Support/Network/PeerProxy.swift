@@ -1,7 +1,7 @@
-import Essentials
 import Foundation
+import MartletEssentials
+import MartletTestSupport
 import Synchronization
-import TestSupport
 
 /// Carries the nodes' connections to each other, and withholds, delays or resets what the faults
 /// say.
