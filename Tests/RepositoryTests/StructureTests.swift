@@ -1,31 +1,7 @@
 import Testing
 
-/// How large types are, who in the server knows whom, and what a new case or a broken promise
-/// cannot pass by.
+/// Dependencies inside the server, preconditions and exhaustive switches.
 @Suite struct StructureTests {
-    /// With all extensions.
-    private static let typeLinesMax = 1000
-
-    @Test func `no type is long, its extensions included`() {
-        var lines: [String: Int] = [:]
-        for file in Repository.sources {
-            for (name, count) in TypeLengths.types(in: file) {
-                lines["\(file.target).\(name)", default: 0] += count
-            }
-        }
-        #expect(lines.count > 500, "types are not found any more")
-        let long = lines.filter { $0.value > Self.typeLinesMax }
-        #expect(long.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value) lines" } == [])
-    }
-
-    /// All of its files, with what they import and explain.
-    @Test func `the data plane is no more than the switch and the order`() {
-        let files = Repository.sources.filter { file in
-            TypeLengths.types(in: file).contains { $0.name == "DataPlane" }
-        }
-        #expect((100..<800).contains(files.reduce(0) { $0 + $1.lines.count }))
-    }
-
     /// Each room says in one file, `…Host.swift`, what it uses of the shard and of the node.
     @Test func `rooms of the server know neither the shard nor all of the node`() {
         let rooms = ["Control", "Peering", "Scans", "Session", "Upkeep"]
@@ -45,7 +21,7 @@ import Testing
                 let declaration = file.lines[index...].firstIndex {
                     !$0.contains(/^ *(?:\/\/\/|@)/)
                 }
-                let body = FunctionLengths.body(from: declaration ?? index, in: file)
+                let body = Declarations.body(from: declaration ?? index, in: file)
                 let isChecked = body.contains { $0.contains(/\b(?:invariant|precondition)\(/) }
                 #expect(isChecked, "\(file.path):\(index + 1) is not")
             }

@@ -54,8 +54,7 @@ import Testing
                     }
                 }
                 """)
-        #expect(FunctionLengths.functions(in: file).map(\.line) == [6, 7])
-        #expect(FunctionLengths.functions(in: file).map(\.lines) == [1, 5])
+        #expect([5, 6].map { Declarations.body(from: $0, in: file).count } == [1, 5])
     }
 
     @Test func `layers allow what is lower, and edges only above the pure ones`() {

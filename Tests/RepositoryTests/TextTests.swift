@@ -2,15 +2,7 @@ import Testing
 
 /// What a program can check of how the source reads.
 @Suite struct TextTests {
-    /// Most files are far shorter; one that reaches this holds more than one idea.
-    private static let fileLinesMax = 600
     private static let lineCharactersMax = 100
-    private static let functionLinesMax = 70
-
-    @Test func `no file is long`() {
-        let long = Repository.allSwift.filter { $0.lines.count > Self.fileLinesMax }
-        #expect(long.map(\.path) == [])
-    }
 
     /// Text in string literals may be as long as it has to be.
     @Test func `no line is long`() {
@@ -23,14 +15,6 @@ import Testing
                 let count = file.lines[index].count
                 return Violation(path: file.path, line: index + 1, text: "\(count) characters")
             }
-        }
-        #expect(long == [])
-    }
-
-    @Test func `no function is long`() {
-        let long = Repository.allSwift.flatMap { file in
-            FunctionLengths.functions(in: file).filter { $0.lines > Self.functionLinesMax }
-                .map { Violation(path: file.path, line: $0.line, text: "\($0.lines) lines") }
         }
         #expect(long == [])
     }

@@ -1,19 +1,5 @@
-/// Measures functions by matching braces: as good as needed for a limit, without a parser.
-enum FunctionLengths {
-    struct Function {
-        var line: Int
-        var lines: Int
-    }
-
-    static func functions(in file: SourceFile) -> [Function] {
-        let start = /^ *(?:@?\w+(?:\([^)]*\))? )*(?:func |init[?(<]|deinit\b)/
-        return file.codeLines.indices.compactMap { index in
-            guard file.codeLines[index].contains(start) else { return nil }
-            return length(from: index, in: file.codeLines)
-                .map { Function(line: index + 1, lines: $0) }
-        }
-    }
-
+/// Finds where a declaration ends by matching braces, without a parser.
+enum Declarations {
     /// The lines of the function, initialiser or property that is declared at `start`.
     static func body(from start: Int, in file: SourceFile) -> ArraySlice<String> {
         let count = length(from: start, in: file.codeLines) ?? 1
