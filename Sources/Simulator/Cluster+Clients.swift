@@ -45,18 +45,15 @@ extension Cluster {
         post(.requested(request), to: index, shard: shard)
     }
 
-    /// As a session on a loop of the server hands it over: where the node does not hold the key,
-    /// the command travels in its own words.
+    /// As a session on a loop of the server hands it over.
     func request(
         _ keyRequest: KeyRequest, from origin: UInt64, _ wanted: ConsistencyOverride,
         at index: Int, loop: Int, _ process: Process
     ) -> Request {
         let key = ObjectKey(keyRequest.key)
-        let isReplica = process.shards[loop].plane.isSettledReplica(of: key)
         return Request(
             origin: .client(origin), key: key, operation: keyRequest.operation,
-            consistency: process.shards[loop].rules.resolve(wanted, for: key.bytes),
-            arguments: isReplica ? [] : keyRequest.arguments)
+            consistency: process.shards[loop].rules.resolve(wanted, for: key.bytes))
     }
 
     @discardableResult

@@ -30,19 +30,32 @@ struct Scans {
 
     private func begin(
         _ scan: KeyScan, _ wanted: ConsistencyOverride, _ place: Cluster.LoopID,
-        done: @escaping (ScanAnswer) -> Void
+        retry: ScanRetry? = nil, done: @escaping (ScanAnswer) -> Void
     ) {
         guard let process = cluster[place.node].process else { return }
         let shard = process.shards[Self.loop]
         guard shard.plane.isStandingSure(now: cluster.now(place.node)) else {
             return cluster.plan(
-                .due(place) { begin(scan, wanted, place, done: done) },
+                .due(place) { begin(scan, wanted, place, retry: retry, done: done) },
                 inNs: Self.standingPauseNs)
         }
         let round = ScanRound(
             scan, wanted, shard.rules, own: cluster[place.node].number, shard.topology
         ) { shard.plane.canReach($0) }
-        ScanTask(round, wanted, cluster, place, done: done).begin()
+        var retry =
+            retry
+            ?? ScanRetry(
+                epoch: shard.topology.epoch, timeoutMs: cluster.options.consistency.timeoutMs,
+                now: cluster.now(place.node))
+        ScanTask(round, wanted, cluster, place) { answer in
+            guard case .failed(let reply) = answer,
+                retry.repeats(
+                    after: reply, epoch: shard.topology.epoch, now: cluster.now(place.node))
+            else { return done(answer) }
+            cluster.plan(
+                .due(place) { [retry] in begin(scan, wanted, place, retry: retry, done: done) },
+                inNs: ScanRetry.pauseMs * 1_000_000)
+        }.begin()
     }
 
     /// Reads a page of a node's own records, on a worker.
@@ -68,6 +81,8 @@ struct Scans {
                     return reader.page.isDamaged ? .unreadable : .page(reader.page)
                 }
                 guard case .page(let page) = answer else { return done(answer) }
+                guard part.isHeld(by: cluster[place.node].number, in: shards[place.shard].topology)
+                else { return done(.notHeld) }
                 done(.page(scan.page(page, of: part)))
             }, inNs: delayNs)
     }

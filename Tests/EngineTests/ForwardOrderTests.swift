@@ -211,8 +211,7 @@ import Testing
                     Request(
                         origin: .client(2 << 32), key: ObjectKey(Array(key.utf8)),
                         operation: operation,
-                        consistency: Consistency(r: 2, w: 2, timeoutMs: 1000),
-                        arguments: [Array("as it came".utf8)])))
+                        consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))))
         }
         let ids = replica.plane.intake.forwards.flights.ids
         try #require(ids.count == operations.count)

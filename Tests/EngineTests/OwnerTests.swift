@@ -45,8 +45,7 @@ import Testing
     private func arrival(_ operation: MartletCommands.Operation, on key: ObjectKey) -> Arrival {
         let request = Request(
             origin: .client(1), key: key, operation: operation,
-            consistency: Consistency(r: 2, w: 2, timeoutMs: 1000),
-            arguments: [Array("GET".utf8), key.bytes])
+            consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))
         return Arrival(request: request, atNs: scope.now.monotonicNs)
     }
 

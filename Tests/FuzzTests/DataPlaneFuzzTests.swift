@@ -137,8 +137,7 @@ private final class Victim {
         apply(
             .requested(
                 Request(
-                    origin: .client(1), key: key, operation: operation, consistency: consistency,
-                    arguments: [])))
+                    origin: .client(1), key: key, operation: operation, consistency: consistency)))
     }
 
     /// Ends a pass of the loop; now and then a record is unreadable, or time goes by.

@@ -46,6 +46,11 @@ enum RegressionSeeds {
         // Checkers judged an unverified replica, and a tree that had yet to be counted again. The
         // driver took a majority of the voters.
         700_000_837, 700_000_223, 700_001_096,
+        // A client's context of a purged key, later than another such context, looked like amnesia.
+        740_003_141,
+        // A checker judged an unverified replica that withdrew a purged value. The driver left no
+        // replica that knew of a purge, and expected a restored member to know a later voter.
+        740_003_552, 740_002_864, 740_001_598,
         // Checkers or the driver were wrong about: a flush beside pipelines or a move, a power loss
         // between two replies, a hint for a lost member, a restored single node, a purge and a
         // store in one event, and a backup taken while a partition was streamed.

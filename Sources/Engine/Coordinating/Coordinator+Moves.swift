@@ -16,7 +16,17 @@ extension Coordinator {
     /// The epoch of the earliest topology by which anything is under way; .max where nothing is.
     /// Looks at all.
     var oldestEpoch: UInt64 {
-        objects.hasParkedCoverings ? 0 : min(reads.oldestEpoch, writes.oldestEpoch)
+        objects.hasParkedCoverings
+            ? 0 : min(reads.oldestEpoch, writes.oldestEpoch, pinned.oldestEpoch)
+    }
+
+    /// The connection and key of each write whose client has no reply yet. Looks at all.
+    var unansweredWrites: [ForwardLanes.Name] {
+        writes.flights.ids.compactMap { id in
+            writes.flights.look(id) { flight in
+                flight.flatMap { $0.isAnswered ? nil : ForwardLanes.Name($0.origin, $0.key) }
+            }
+        }
     }
 }
 

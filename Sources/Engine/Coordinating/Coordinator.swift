@@ -20,6 +20,7 @@ struct Coordinator: Sendable {
     var objects: ObjectStore
     private(set) var reads = ReadCoordinator()
     private(set) var writes = WriteCoordinator()
+    var pinned = PinnedSlots()
     private var lists = ArrivalLists()
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
@@ -37,6 +38,13 @@ struct Coordinator: Sendable {
     /// See `ReadFlight.isAhead`.
     mutating func isAhead(_ reader: UInt64, of origin: Request.Origin) -> Bool {
         reads.isAhead(reader, of: origin)
+    }
+
+    /// The replica set for a command that begins now.
+    @inline(__always)
+    mutating func replicas(of key: ObjectKey, _ scope: inout Scope) -> ReplicaSet {
+        if !pinned.isEmpty, let former = pinned.replicas(of: key) { return former }
+        return scope.routing.replicas(of: key)
     }
 
     // MARK: The beginning
@@ -346,7 +354,7 @@ struct Coordinator: Sendable {
         guard flight.waiting.count > 0 else { return }
         let waiting = flight.waiting
         // Others may hold the key by now.
-        let replicas = scope.routing.replicas(of: flight.key)
+        let replicas = replicas(of: flight.key, &scope)
         guard replicas.isHeldHere == flight.replicas.isHeldHere else {
             for arrival in waiting { scope.errands.append(.begin(arrival.request)) }
             return
@@ -468,7 +476,7 @@ struct Coordinator: Sendable {
         // their connections: only what needs no read has come here beside it.
         let isBeside = objects.cache[slot].reader != 0
         for arrival in writes.takeWaiting(for: release.write) {
-            let replicas = scope.routing.replicas(of: arrival.request.key)
+            let replicas = replicas(of: arrival.request.key, &scope)
             if !replicas.isHeldHere {
                 scope.errands.append(.begin(arrival.request))
             } else if isBeside {

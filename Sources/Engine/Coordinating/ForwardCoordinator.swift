@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPeerProtocol
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletReplication
 
 /// Commands on keys that this node does not hold: a replica coordinates them.
@@ -33,6 +34,8 @@ struct ForwardCoordinator: Sendable {
     /// Counts what was forwarded, and what was handed over.
     private var begunCount: UInt64 = 0
     private var lastSequence: UInt64 = 0
+    /// Lanes that wait for writes which this node has coordinated itself.
+    private(set) var blocked: [ForwardLanes.Name] = []
 
     /// When a coordinator may be late; .max while none was asked.
     var wakeNs: UInt64 { flights.count == 0 ? .max : late.nextNs }
@@ -178,7 +181,9 @@ struct ForwardCoordinator: Sendable {
         }
         let message = PeerMessage.forward(
             id: flight.wasLate ? id | ForwardFlight.secondTry : id, consistency: consistency,
-            arguments: arrival.request.arguments)
+            arguments: KeyRequest(
+                key: arrival.request.key.bytes, operation: arrival.request.operation
+            ).arguments)
         scope.send(message, to: node, about: replicas)
         let lateNs = nowNs + paces.noteAsked(node, nowNs: nowNs)
         guard isRead, isFirst else { return awaitDeadline(of: id, &scope) }
@@ -254,6 +259,19 @@ struct ForwardCoordinator: Sendable {
 
     /// This node may become the coordinator of keys whose commands are forwarded now.
     mutating func expectOwnCoordination() { areLanesOld = !lanes.isEmpty }
+
+    /// Keeps a connection's next commands on a key from being forwarded. Their coordinator would
+    /// not see its earlier write, which this node has made as a primary and has yet to replicate.
+    mutating func block(_ name: ForwardLanes.Name) {
+        if lanes.block(name) { blocked.append(name) }
+    }
+
+    /// Goes on with the blocked lanes, except those that still have an unanswered write.
+    mutating func unblock(except writing: Set<ForwardLanes.Name>, _ scope: inout Scope) {
+        let free = blocked.filter { !writing.contains($0) }
+        blocked.removeAll { !writing.contains($0) }
+        for name in free { follow(lanes.unblock(name), name, &scope) }
+    }
 
     // MARK: Late and failed ones
 

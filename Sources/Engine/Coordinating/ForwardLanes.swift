@@ -47,9 +47,11 @@ struct ForwardLanes: Sendable {
         let source: Request.Origin.Source
         let key: ObjectKey
 
-        init(_ request: Request) {
-            source = request.origin.source
-            key = request.key
+        init(_ request: Request) { self.init(request.origin, request.key) }
+
+        init(_ origin: Request.Origin, _ key: ObjectKey) {
+            source = origin.source
+            self.key = key
         }
     }
 
@@ -110,6 +112,22 @@ struct ForwardLanes: Sendable {
         }
         lane?.sent.append(id)
         return .join
+    }
+
+    /// Stands among a lane's `sent` for writes that this node coordinates. No flight has this ID.
+    private static let ownWrites: UInt64 = 0
+
+    /// Opens a lane in which commands wait until `unblock`; false if there is a lane already.
+    mutating func block(_ name: Name) -> Bool {
+        guard lanes[name] == nil else { return false }
+        var lane = ForwardLane(pass: 0, isClosed: true)
+        lane.sent.append(Self.ownWrites)
+        lanes[name] = lane
+        return true
+    }
+
+    mutating func unblock(_ name: Name) -> Departure {
+        leave(Self.ownWrites, name, nil, passing: 0)
     }
 
     /// The command that came last does not join the others.

@@ -1,7 +1,7 @@
 public import MartletEssentials
 public import MartletMembership
 package import MartletObjects
-public import MartletRecords
+package import MartletRecords
 
 /// What the server asks of a data plane between events, and admins to see of it.
 extension DataPlane {
@@ -29,11 +29,6 @@ extension DataPlane {
 
     /// Whether requests are sent to the node.
     public func canReach(_ node: NodeNumber) -> Bool { scope.routing.canReach(node) }
-
-    /// Whether this node is a primary of the key, whose partition is not on its way.
-    public mutating func isSettledReplica(of key: ObjectKey) -> Bool {
-        scope.isFresh && scope.routing.isSettledReplica(of: key)
-    }
 
     /// Whether commands may be carried out, as far as it is known how far others are.
     public func isStandingSure(now: Now) -> Bool {

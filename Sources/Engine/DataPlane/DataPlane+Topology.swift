@@ -21,8 +21,9 @@ extension DataPlane {
             deliverer.split()
             healer.split(split, &scope)
         }
+        let former = scope.routing
         let change = scope.routing.adopt(topology, givesEarly: scope.bug == .dropsWhileRead)
-        if change.isMove { intake.followMove(change, &keeper, &scope) }
+        if change.isMove { intake.followMove(change, former: former, &keeper, &scope) }
         if !change.isEmpty {
             let interrupted = interrupt(change)
             if change.isFlush {

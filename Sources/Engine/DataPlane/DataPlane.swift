@@ -82,7 +82,7 @@ public struct DataPlane: Sendable {
             scope.dots.moveHorizon(
                 pastEpochMs: upToMs, hasForgotten: true, now, into: &scope.effects)
         case .leaving: intake.isLeaving = true
-        case .writesHeld(let areHeld): intake.areWritesHeld = areHeld
+        case .writesHeld(let areHeld): intake.holdWrites(areHeld, &scope)
         case .epochCeilingRaised(let ceilingMs): scope.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow): scope.isSpaceLow = isLow
         case .diskJudged(let bytes): intake.noteDisk(storingMax: bytes, &scope)

@@ -30,18 +30,20 @@ public struct Request: Sendable {
     /// By this node's monotonic clock: not to be begun from then on, if it writes. Whoever handed
     /// it over has given it up.
     public var beginByNs: UInt64 = .max
-    /// The command as it came, for forwarding: needed only where this node is no replica.
-    public var arguments: [[UInt8]]
 
-    public init(
-        origin: Origin, key: ObjectKey, operation: Operation, consistency: Consistency,
-        arguments: [[UInt8]] = []
-    ) {
+    public init(origin: Origin, key: ObjectKey, operation: Operation, consistency: Consistency) {
         self.origin = origin
         self.key = key
         self.operation = operation
         self.consistency = consistency
-        self.arguments = arguments
+    }
+
+    /// Only a client's own node forwards its commands, so that none travels in circles.
+    var mayBeForwarded: Bool {
+        switch origin {
+        case .client: true
+        case .peer, .transaction: false
+        }
     }
 }
 

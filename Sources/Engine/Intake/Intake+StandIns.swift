@@ -13,7 +13,7 @@ extension Intake {
         _ request: Request, _ replicas: ReplicaSet, _ keeper: inout HintKeeper,
         _ scope: inout Scope
     ) {
-        let wasHandedOver = request.arguments.isEmpty
+        let wasHandedOver = !request.mayBeForwarded
         if replicas.own != nil, wasHandedOver || mustStandIn(request, replicas, &scope) {
             return standIn(request, replicas, &keeper, &scope)
         }
@@ -31,8 +31,7 @@ extension Intake {
     mutating func leaveToOthers(
         _ request: Request, _ replicas: ReplicaSet, _ scope: inout Scope
     ) {
-        let wasHandedOver = request.arguments.isEmpty
-        guard !wasHandedOver, scope.routing.canReachPrimary(of: replicas) else {
+        guard request.mayBeForwarded, scope.routing.canReachPrimary(of: replicas) else {
             let text = "NOQUORUM this replica is unverified until it is compared with the others"
             return scope.refuse(request, .error(text), .unreadable)
         }

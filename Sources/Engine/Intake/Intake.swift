@@ -28,7 +28,8 @@ struct Intake: Sendable {
     /// Whether this node's own clock can be trusted with coordinating.
     var clockJudgement = ClockJudgement.sound
     /// Whether clients' writes wait for a decision about the members.
-    var areWritesHeld = false
+    private(set) var areWritesHeld = false
+    private var heldWrites = HeldWrites()
     var isLeaving = false
     /// The last time from which on a command that was taken is too old to be begun: none is after.
     private(set) var latestBeginNs: UInt64 = 0
@@ -47,6 +48,7 @@ struct Intake: Sendable {
     @inline(__always)
     var waitingCount: Int {
         coordinator.waitingCount + forwards.flights.count + transactions.waitingCount + heavy.count
+            + heldWrites.count
     }
 
     /// Those that write, or may. Looks at all of them.
@@ -81,7 +83,13 @@ struct Intake: Sendable {
             scope.counters.delayRefusals += 1
             return refuse(request, Self.loopBehind, &scope)
         }
+        if areWritesHeld, heldWrites.hold(request, &scope) { return }
         begin(request, &keeper, &scope)
+    }
+
+    mutating func holdWrites(_ areHeld: Bool, _ scope: inout Scope) {
+        areWritesHeld = areHeld
+        if !areHeld { heldWrites.release(&scope) }
     }
 
     /// A peer that has handed the command over may try another replica.
@@ -129,11 +137,11 @@ struct Intake: Sendable {
         _ request: consuming Request, hasWaited: Bool = false, _ keeper: inout HintKeeper,
         _ scope: inout Scope
     ) {
-        if request.operation.isTransaction, start(request, &scope) { return }
         if forwards.areLanesOld, forwards.mustWait(request) {
             return scope.isFull ? scope.turnAway(request) : forward(request, &scope)
         }
-        let replicas = scope.routing.replicas(of: request.key)
+        if request.operation.isTransaction, start(request, &scope) { return }
+        let replicas = coordinator.replicas(of: request.key, &scope)
         guard replicas.isHeldHere else {
             return beginElsewhere(request, replicas, &keeper, &scope)
         }
@@ -287,8 +295,9 @@ struct Intake: Sendable {
             return true
         }
         let isOwn =
-            replicas.isHeldHere || request.arguments.isEmpty
-            || !scope.routing.canReachPrimary(of: replicas)
+            replicas.isHeldHere
+            || replicas.own != nil
+                && (!request.mayBeForwarded || !scope.routing.canReachPrimary(of: replicas))
         guard isOwn else { return false }
         guard clockJudgement == .sound else {
             refuseForClock(request, &scope)
@@ -318,6 +327,9 @@ struct Intake: Sendable {
         case .waiter(let request):
             // That may have changed while it waited.
             if !isHeld(request, &scope) { beginInTurn(request, &keeper, &scope) }
+        case .unpin(let slot):
+            coordinator.pinned.unpin(slot)
+            stopCoordinating(where: { $0.slot == slot }, &keeper, &scope)
         }
         return true
     }
@@ -333,6 +345,10 @@ struct Intake: Sendable {
     mutating func tick(_ scope: inout Scope) {
         transactions.endLate(&scope)
         standing.tick(&scope)
+        if heldWrites.untilNs <= scope.now.monotonicNs { heldWrites.release(&scope) }
+        if !forwards.blocked.isEmpty {
+            forwards.unblock(except: Set(coordinator.unansweredWrites), &scope)
+        }
     }
 
     /// Ends what is late or due.
@@ -473,7 +489,7 @@ struct Intake: Sendable {
     /// writes that are dropped.
     mutating func abandon(_ change: Routing.Change) {
         if change.isFlush { endings.forgetWrites() }
-        transactions.abandon(change)
+        for slot in transactions.abandon(change) { coordinator.pinned.unpin(slot) }
     }
 
     /// Ends what the change concerns, and returns the commands that have done nothing yet.
@@ -494,19 +510,33 @@ struct Intake: Sendable {
     /// Others may coordinate keys from now on, or this node: commands keep their order.
     mutating func noteOtherCoordinators() { forwards.placementChanged() }
 
-    /// The same for a step of a move. Where this node is no primary any more, new commands are
-    /// forwarded, so those that wait here are forwarded first. Writes in flight go on, and so do
-    /// transactions, behind which new commands wait anyway.
+    /// The same for a step of a move, after which this node may no longer be a primary. Running
+    /// transactions finish here, and new commands on their slots wait behind them anyway.
+    ///
+    /// - Parameter former: the routing before the step.
     mutating func followMove(
-        _ change: Routing.Change, _ keeper: inout HintKeeper, _ scope: inout Scope
+        _ change: Routing.Change, former: Routing, _ keeper: inout HintKeeper, _ scope: inout Scope
     ) {
         noteOtherCoordinators()
         guard !change.demoted.isEmpty else { return }
         let demoted = scope.routing.change(of: change.demoted)
+        coordinator.pinned.pin(transactions.pin(demoted), to: former)
         let isDue = { [transactions] (position: Position) in
-            demoted.concerns(position) && !transactions.holds(position.slot)
+            demoted.concerns(position) && !transactions.isRunning(position.slot)
         }
+        stopCoordinating(where: isDue, &keeper, &scope)
+    }
+
+    /// New commands on these keys may be forwarded from now on. So that they overtake nothing, those
+    /// that wait here go first, and a connection's commands wait for its writes that are in flight.
+    private mutating func stopCoordinating(
+        where isDue: (Position) -> Bool, _ keeper: inout HintKeeper, _ scope: inout Scope
+    ) {
         let waiting = coordinator.takeWaiting(where: isDue, &scope) + heavy.takeAll(where: isDue)
+        for name in coordinator.unansweredWrites
+        where isDue(name.key.position) && !scope.routing.replicas(of: name.key).isHeldHere {
+            if case .client = name.source { forwards.block(name) }
+        }
         resume(waiting, &keeper, &scope)
     }
 
@@ -515,19 +545,27 @@ struct Intake: Sendable {
         _ interrupted: [Arrival], _ keeper: inout HintKeeper, _ scope: inout Scope
     ) {
         var begun = 0
+        var ahead: [Arrival] = []
         for arrival in interrupted {
             var request = arrival.request
             if case .transaction = request.origin {
                 scope.respond(to: request.origin, ClientError.abandoned)
-                continue
-            }
-            guard begun < scope.settings.endingsMax else {
+            } else if transactions.holds(request.key.position.slot) {
+                ahead.append(arrival)
+            } else if begun >= scope.settings.endingsMax,
+                scope.routing.replicas(of: request.key).isServedHere
+            {
+                // Only commands that are coordinated here queue behind postponed ones.
                 heavy.append(arrival, &scope)
-                continue
+            } else {
+                begun += 1
+                request.consistency.timeoutMs = scope.patienceMs(until: arrival.deadlineNs)
+                admit(request, &keeper, &scope)
             }
-            begun += 1
-            request.consistency.timeoutMs = scope.patienceMs(until: arrival.deadlineNs)
-            admit(request, &keeper, &scope)
+        }
+        // They came before the commands that wait for their slot's transaction.
+        for arrival in ahead.reversed() {
+            transactions.waitFirst([arrival], in: arrival.request.key.position.slot)
         }
     }
 

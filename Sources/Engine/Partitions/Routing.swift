@@ -300,13 +300,6 @@ struct Routing: Sendable {
             + [transfer(of: partition)?.companion].compactMap(\.self)
     }
 
-    mutating func isSettledReplica(of key: ObjectKey) -> Bool {
-        let partition = partition(of: key)
-        return table.place(of: node, in: partition) != nil && !gaps.withholds(partition)
-            && (transfers.isEmpty || transfer(of: partition) == nil)
-            && (!isTiered || narrowReplicas(of: key).isHeldHere)
-    }
-
     /// Whether this node keeps any of them.
     func holds(_ partition: PartitionID) -> Bool {
         table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node

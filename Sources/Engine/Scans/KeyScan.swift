@@ -97,6 +97,11 @@ public struct KeyScan: Sendable {
         return part
     }
 
+    /// Whether the node holds all of the scan's positions.
+    public func isHeld(by node: NodeNumber, in topology: Topology) -> Bool {
+        part(heldBy: node, in: topology)?.positions == positions
+    }
+
     /// What a page of a part of this scan says of the whole.
     public func page(_ page: Page, of part: KeyScan) -> Page {
         let end = part.positions.upperBound

@@ -127,7 +127,9 @@ public struct ScanRound: Sendable {
             if let share = shares[node] { page.keys = page.keys.filter(share.contains) }
             pages.append(page)
             answered.append(node)
-        case .failed(let reply): failure = reply
+        case .failed(let reply):
+            // A failure that another attempt may not have is the one to report.
+            if failure.map(ScanRetry.isTransient) != true { failure = reply }
         }
         if quorums.allSatisfy({ $0.count(among: answered) >= $0.needed }) {
             merged = Self.merge(pages, of: scan, shares: answered.compactMap { shares[$0] })

@@ -42,7 +42,7 @@ extension ObjectCache {
         // before.
         let wasPurged =
             actor.epochMs <= scope.dots.purgedEpochMs
-            && latest.map { $0.epochMs > actor.epochMs } ?? true
+            && latest?.epochMs != actor.epochMs
         if wasPurged || isFull && scope.bug != .takesCutForForgotten {
             // One that was left behind is not continued, whatever comes back of it.
             return latest.map { $0.epochMs <= actor.epochMs } ?? true

@@ -23,6 +23,8 @@ struct Transactions: Sendable {
         var transaction: Transaction
         /// What its replies wait for.
         var hold = Hold.none
+        /// See `PinnedSlots`.
+        var isPinned = false
     }
 
     private struct Lane {
@@ -60,6 +62,8 @@ struct Transactions: Sendable {
     private var resumed: UInt16?
     /// Parts that are to be begun before anything else.
     private var parts = FIFO<Request>()
+    /// Pinned slots whose transaction has just ended.
+    private var unpinned: [UInt16] = []
     /// Commands that are begun in a pass; the rest waits for the next one. Some 5 ms.
     private static let begunMax = 1024
     private var begun = 0
@@ -77,12 +81,16 @@ struct Transactions: Sendable {
 
     func holds(_ slot: UInt16) -> Bool { lanes[slot] != nil }
 
+    func isRunning(_ slot: UInt16) -> Bool { lanes[slot]?.running != nil }
+
     /// What is to be begun next.
     enum Turn {
         /// A part of a transaction.
         case part(Request)
         /// A command that has waited for one.
         case waiter(Request)
+        /// The transaction that kept this slot pinned has ended.
+        case unpin(UInt16)
     }
 
     /// Goes on with transactions whose parts were answered, and with what waited for those that
@@ -90,6 +98,7 @@ struct Transactions: Sendable {
     mutating func next(_ objects: inout ObjectStore, _ scope: inout Scope) -> Turn? {
         while true {
             if let part = parts.popFirst() { return .part(part) }
+            if let slot = unpinned.popLast() { return .unpin(slot) }
             guard let slot = nextDue() else { return nil }
             guard let step = lanes[slot]?.running?.transaction.advance() else {
                 guard let waiter = next(of: slot) else { continue }
@@ -132,6 +141,7 @@ struct Transactions: Sendable {
             due.append(slot)
         case .finished(let reply):
             guard let ended = end(slot) else { return }
+            if ended.isPinned { unpinned.append(slot) }
             scope.respond(
                 to: ended.request.origin, reply, after: scope.batches.left(of: ended.hold))
         }
@@ -252,12 +262,24 @@ struct Transactions: Sendable {
 
     mutating func beginPass() { (isRestOver, begun) = (false, 0) }
 
-    /// What the running ones have not begun is not carried out where others hold their keys from
-    /// now on.
-    mutating func abandon(_ change: Routing.Change) {
+    /// Marks the running transactions that the change concerns as pinned, and returns the slots of
+    /// those that were not pinned before.
+    mutating func pin(_ change: Routing.Change) -> [UInt16] {
+        var pinned: [UInt16] = []
         for slot in slots where change.concerns(slot: slot) {
-            lanes[slot]?.running?.transaction.abandon(ClientError.abandoned)
+            guard lanes[slot]?.running?.isPinned == false else { continue }
+            lanes[slot]?.running?.isPinned = true
+            pinned.append(slot)
         }
+        return pinned
+    }
+
+    /// What the running ones have not begun is not carried out where others hold their keys from
+    /// now on. Returns their slots.
+    mutating func abandon(_ change: Routing.Change) -> [UInt16] {
+        let concerned = slots.filter { change.concerns(slot: $0) }
+        for slot in concerned { lanes[slot]?.running?.transaction.abandon(ClientError.abandoned) }
+        return concerned
     }
 }
 

@@ -11,9 +11,8 @@ final class OwnRequests {
     private var waiting: [UInt32: (Reply) -> Void] = [:]
     private var lastSequence: UInt32 = 0
 
-    /// - Parameter arguments: the command, for nodes that hold the key where this one does not.
     func start(
-        _ operation: MartletCommands.Operation, on key: [UInt8], arguments: [[UInt8]],
+        _ operation: MartletCommands.Operation, on key: [UInt8],
         _ consistency: Consistency, _ shard: Shard, done: @escaping (Reply) -> Void
     ) {
         lastSequence &+= 1
@@ -24,7 +23,7 @@ final class OwnRequests {
         shard.submit(
             Request(
                 origin: .client(number.rawValue), key: key, operation: operation,
-                consistency: consistency, arguments: shard.isReplica(of: key) ? [] : arguments))
+                consistency: consistency))
     }
 
     func complete(_ number: RequestNumber, _ reply: Reply) {

@@ -70,7 +70,6 @@ extension Shard: KeyHost {
     }
 
     func look(at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void) {
-        ownRequests.start(
-            .exists, on: key, arguments: [Array("EXISTS".utf8), key], consistency, self, done: done)
+        ownRequests.start(.exists, on: key, consistency, self, done: done)
     }
 }

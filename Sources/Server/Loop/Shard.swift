@@ -173,13 +173,6 @@ final class Shard {
         ownRequests.complete(request, reply)
     }
 
-    /// Whether this node serves the key itself, and will until the command is over: if not, its
-    /// command travels in its own words.
-    func isReplica(of key: ObjectKey) -> Bool {
-        guard services.gaps.load(ordering: .relaxed) == 0 else { return false }
-        return dataPlane.isSettledReplica(of: key)
-    }
-
     func noteGaps() { verification.note(gaps: dataPlane.readGapCount()) }
 
     var moveProgress: MoveProgress { dataPlane.healing.moveProgress }

@@ -43,17 +43,43 @@ final class KeyReader {
 
     /// Up to where the first replica's page ends.
     private func readAll(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, done: @escaping (ScanAnswer) -> Void
+        _ scan: KeyScan, _ wanted: ConsistencyOverride, retry: ScanRetry? = nil,
+        done: @escaping (ScanAnswer) -> Void
     ) {
         guard host.isStandingSure else {
             return host.loop.after(ms: Self.standingPauseMs) { [weak self] in
-                self?.readAll(scan, wanted, done: done)
+                self?.readAll(scan, wanted, retry: retry, done: done)
             }
         }
         let round = ScanRound(scan, wanted, host.rules, own: host.number, host.topology) {
             host.canReach($0)
         }
-        ScanTask(round, wanted, self, host, done: done).begin()
+        let retry = retry ?? makeRetry()
+        ScanTask(round, wanted, self, host) { [weak self] answer in
+            guard let self, case .failed(let reply) = answer else { return done(answer) }
+            let isRepeated = repeats(retry, after: reply) { [weak self] in
+                self?.readAll(scan, wanted, retry: $0, done: done)
+            }
+            if !isRepeated { done(answer) }
+        }.begin()
+    }
+
+    private func makeRetry() -> ScanRetry {
+        ScanRetry(
+            epoch: host.topology.epoch,
+            timeoutMs: UInt32(clamping: host.configuration.requestTimeoutMs), now: host.loop.now)
+    }
+
+    /// Schedules another attempt, if `retry` calls for one.
+    private func repeats(
+        _ retry: ScanRetry, after reply: Reply, attempt: @escaping (ScanRetry) -> Void
+    ) -> Bool {
+        var retry = retry
+        guard retry.repeats(after: reply, epoch: host.topology.epoch, now: host.loop.now) else {
+            return false
+        }
+        host.loop.after(ms: ScanRetry.pauseMs) { [retry] in attempt(retry) }
+        return true
     }
 
     /// - Parameter found: in the runs before.
@@ -99,8 +125,10 @@ final class KeyReader {
         guard let part = scan.part(heldBy: host.number, in: host.topology) else {
             return done(.notHeld)
         }
-        host.readHeld(part) { answer in
-            guard case .page(let page) = answer else { return done(answer) }
+        host.readHeld(part) { [weak self] answer in
+            guard let self, case .page(let page) = answer else { return done(answer) }
+            // A partition that was dropped before the worker read it would look empty.
+            guard part.isHeld(by: host.number, in: host.topology) else { return done(.notHeld) }
             done(.page(scan.page(page, of: part)))
         }
     }
@@ -111,7 +139,7 @@ final class KeyReader {
     ///
     /// - Parameter isForwarded: whether another node has asked, which takes this one for a replica.
     func readSlot(
-        _ command: CommandID, _ arguments: [[UInt8]], isForwarded: Bool,
+        _ command: CommandID, _ arguments: [[UInt8]], isForwarded: Bool, retry: ScanRetry? = nil,
         _ answer: @escaping (Reply) -> Void
     ) {
         let query: SlotQuery
@@ -128,7 +156,13 @@ final class KeyReader {
         } else if isForwarded {
             answer(ScanAnswer.notHeld.reply)
         } else {
-            ask(replicas.filter { host.canReach($0) }[...], arguments, done: answer)
+            let retry = retry ?? makeRetry()
+            ask(replicas.filter { host.canReach($0) }[...], arguments) { [weak self] reply in
+                let isRepeated = self?.repeats(retry, after: reply) { [weak self] in
+                    self?.readSlot(command, arguments, isForwarded: false, retry: $0, answer)
+                }
+                if isRepeated != true { answer(reply) }
+            }
         }
     }
 

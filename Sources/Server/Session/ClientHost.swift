@@ -20,8 +20,6 @@ protocol ClientHost: AnyObject {
 
     /// Brings a command to the shard of its key. The reply comes through `SessionTable.session`.
     func submit(_ request: consuming Request)
-    /// Whether this node holds the key: if not, its command travels in its own words.
-    func isReplica(of key: ObjectKey) -> Bool
     /// Whether a client may be read from: not while writes pile up for a disk that lags. Those that
     /// may not go on when it has caught up.
     func letsClientGoOn() -> Bool

@@ -344,11 +344,10 @@ final class ClientSession: StreamHandler {
     func submit(_ request: KeyRequest, _ sequence: UInt32) {
         let key = ObjectKey(request.key)
         let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
-        let arguments = host.isReplica(of: key) ? [] : request.arguments
         host.submit(
             Request(
                 origin: .client(number.rawValue), key: key, operation: request.operation,
-                consistency: quorums.resolve(request, desk), arguments: arguments))
+                consistency: quorums.resolve(request, desk)))
     }
 
     /// Takes a plan one step further.

@@ -52,6 +52,10 @@ final class RemovalChecker: Checker {
         // A client's context can bring back the actors of a former member, which are retired again.
         let departed = Set(scene.cluster.nodes.filter(\.isRetired).map(\.number))
         before.retire(before.idleActors(of: departed))
+        // An unverified replica withdraws values that were purged elsewhere, with their dots.
+        if scene.isUnverified(key, on: node) {
+            _ = before.forgetEntries(untilMs: .max, notIn: object.context)
+        }
         let name = scene.cluster[node].name
         if !object.context.includes(before.context) {
             guard scene.damage.nodeCount(key) == 0 else {

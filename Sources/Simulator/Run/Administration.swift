@@ -63,7 +63,9 @@ struct Administration {
             cluster.nodes.contains(where: { $0.index != node && $0.disk.hasLastingValues })
         else { return nil }
         cluster.crash(node, losesPower: false)
-        for other in running.filter({ $0 != node }).shuffled(using: &random).prefix(2) {
+        // A restored member may not know that the node ever voted, so it cannot refuse it.
+        let sure = running.filter { cluster.governance.status(of: $0)?.isSure ?? false }
+        for other in sure.filter({ $0 != node }).shuffled(using: &random).prefix(2) {
             cluster.governance.join(node, at: other, as: description)
         }
         return node

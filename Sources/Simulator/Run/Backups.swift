@@ -21,7 +21,7 @@ struct Backups {
     private(set) var all: [Backup] = []
     /// All restores during the faults happen to one node: what only it and one other node had would
     /// be lost with both.
-    private var victim: Int?
+    private(set) var victim: Int?
 
     init(_ cluster: Cluster, seed: UInt64) {
         self.cluster = cluster

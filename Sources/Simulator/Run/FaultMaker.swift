@@ -199,6 +199,13 @@ final class FaultMaker {
         case .diskPutBack where !scene.losses.mayRestore,
             .copiedDisks where !scene.losses.mayRestore:
             return false
+        case .copiedDisks
+        where scene.losses.isUnverifiedAfterPurge(backups.victim.map { [$0] } ?? []):
+            return false
+        case .diskPutBack
+        where made[Fault.copiedDisks.name] > 0
+            && scene.losses.isUnverifiedAfterPurge(cluster.members.map(\.index)):
+            return false
         case .pause, .longPause:
             cluster.pause(node)
             plan(.resume(node), upToMs: fault == .pause ? 800 : Self.stallMsMax)

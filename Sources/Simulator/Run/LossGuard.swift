@@ -41,6 +41,19 @@ struct LossGuard {
         }
     }
 
+    /// Whether one of these nodes is unverified after tombstones were purged. If all replicas are
+    /// unverified at once and some are older than the purge, none of them can prove the deletion, and
+    /// they keep the values, as documented.
+    func isUnverifiedAfterPurge(_ nodes: [Int]) -> Bool {
+        let counters =
+            cluster.pastCounters
+            + cluster.nodes.flatMap { $0.process?.shards.map(\.plane.counters) ?? [] }
+        return counters.contains { $0.tombstonesPurged > 0 }
+            && nodes.contains {
+                cluster[$0].disk.facts.isRestored || !cluster[$0].disk.gaps.isEmpty
+            }
+    }
+
     /// Whether the other members have a readable copy of every key, and a majority of sure voters.
     var mayLoseMember: Bool {
         !mayHaveSingleCopies && cluster.members.count > 3
