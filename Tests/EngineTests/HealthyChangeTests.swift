@@ -73,8 +73,12 @@ import Testing
         let cluster = try makeCluster(nodes: 4, n: n, seed: UInt64(n))
         let keys = keys(of: 4, cluster, count: 6)
         let connections = try keys.map { _ in try #require(cluster.connect(to: 4, loop: 0)) }
+        for key in keys { cluster.submit("GET \(key)", at: 4) }
+        cluster.wait(ms: 100)
+        // A write is replicated only when its coordinator's own batch is written.
+        cluster[4].diskSlowness = 20
         try leave(cluster, keys: keys) {
-            for (key, connection) in zip(keys, connections) where connection.openCount < 2 {
+            for (key, connection) in zip(keys, connections) where connection.openCount < 8 {
                 cluster.send([(tag: 0, words: words("INCR \(key)"))], on: connection)
             }
         }
