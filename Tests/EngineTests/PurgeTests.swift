@@ -149,6 +149,30 @@ import Testing
         #expect(!cluster.isBroken)
     }
 
+    @Test func `nor is a later context of it, after an earlier one has come back`() throws {
+        let cluster = try deleted()
+        func context() throws -> [UInt8] {
+            guard case .array(let parts) = cluster.ask("DGET k1", at: 1),
+                case .bulk(let context) = parts.first
+            else { throw Failure.notLoaded }
+            return context
+        }
+        let earlier = try context()
+        // It continues under another actor.
+        cluster.crash(1, losesPower: false)
+        cluster.start(1)
+        cluster.wait(ms: 100)
+        for command in ["SET k1 again", "DEL k1"] { _ = cluster.ask(command, at: 1) }
+        let later = try context()
+        cluster.wait(ms: 15_000)
+        try #require(held(by: 1, cluster) == 0)
+        for context in [earlier, later] {
+            cluster.submit([Array("DPUT".utf8), Array("k1".utf8), context, [7]], at: 3)
+            cluster.wait(ms: 200)
+        }
+        #expect(cluster[1].process?.shards[0].plane.counters.amnesias == 0)
+    }
+
     /// Node 4 has written all keys, others have overwritten half of them, and then it leaves.
     @Test func `contexts lose a member that is gone, but not while a replica is away`() throws {
         var options = Cluster.Options()
