@@ -1,4 +1,5 @@
 internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
 internal import MartletRecords
 
 /// An SST file that an open database consists of.
@@ -49,11 +50,7 @@ extension RocksDBHandles {
         var status: StatusPointer = nil
         unsafe rocksdb_disable_file_deletions(database, &status)
         if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
-        defer {
-            var status: StatusPointer = nil
-            unsafe rocksdb_enable_file_deletions(database, 0, &status)
-            _ = unsafe RocksDBStatus(taking: status)
-        }
+        defer { unsafe martlet_enable_file_deletions(UnsafeMutableRawPointer(database)) }
         body(tables().filter { $0.family == family })
     }
 }

@@ -116,6 +116,7 @@ internal import MartletRecords
             all, Int32(rocksdb_tolerate_corrupted_tail_records_recovery))
         unsafe rocksdb_options_set_recycle_log_file_num(all, 0)
         unsafe rocksdb_options_set_paranoid_checks(all, 1)
+        unsafe martlet_options_allow_blanked_blocks(UnsafeMutableRawPointer(all))
 
         // Memory. The families' own bounds add up to the budget; this is for families to come.
         unsafe rocksdb_options_set_db_write_buffer_size(all, memtablesBytesMax(options))

@@ -76,6 +76,11 @@ import Testing
         let options = unsafe rocksdb_options_create()
         unsafe rocksdb_options_set_create_if_missing(options, 1)
         unsafe rocksdb_options_set_create_missing_column_families(options, 1)
+        // Every build writes this format, whatever its RocksDB's default is.
+        let table = unsafe rocksdb_block_based_options_create()
+        unsafe rocksdb_block_based_options_set_format_version(table, 5)
+        unsafe rocksdb_options_set_block_based_table_factory(options, table)
+        unsafe rocksdb_block_based_options_destroy(table)
         let cNames = unsafe names.map { unsafe UnsafePointer(strdup($0)) }
         let allOptions = unsafe [OpaquePointer?](repeating: options, count: names.count)
         var handles = unsafe [OpaquePointer?](repeating: nil, count: names.count)
