@@ -1,0 +1,155 @@
+# A three-node Martlet cluster. It needs the image of config/Containerfile, and a secret named
+# martlet with the keys password and cluster-secret: see docs/install.md.
+
+# Gives each pod a stable DNS name.
+apiVersion: v1
+kind: Service
+metadata:
+  name: martlet
+spec:
+  clusterIP: None
+  # A node cannot become ready before it has found the others.
+  publishNotReadyAddresses: true
+  selector:
+    app.kubernetes.io/name: martlet
+  ports:
+    - {name: client, port: 7379, targetPort: client}
+    - {name: peer, port: 7380, targetPort: peer}
+    - {name: admin, port: 7381, targetPort: admin}
+---
+# For applications: any ready node takes any request.
+apiVersion: v1
+kind: Service
+metadata:
+  name: martlet-client
+spec:
+  selector:
+    app.kubernetes.io/name: martlet
+  ports:
+    - {name: client, port: 7379, targetPort: client}
+---
+# With three replicas and quorums of two, one node may be away.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: martlet
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: martlet
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: martlet
+spec:
+  serviceName: martlet
+  replicas: 3
+  # After a full stop no node is ready without the others, so they have to start together.
+  # Updates still replace one pod at a time.
+  podManagementPolicy: Parallel
+  # Time for hinted handoff before the next pod is replaced.
+  minReadySeconds: 10
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: martlet
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: martlet
+    spec:
+      # Keep this above drain-timeout-ms, with time to sync and close the database.
+      terminationGracePeriodSeconds: 120
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7379
+        runAsGroup: 7379
+        fsGroup: 7379
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          # Make this a requirement where there are enough machines.
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app.kubernetes.io/name: martlet
+      containers:
+        - name: martlet
+          image: registry.example.com/martlet:latest
+          ports:
+            - {name: client, containerPort: 7379}
+            - {name: peer, containerPort: 7380}
+            - {name: admin, containerPort: 7381}
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: MARTLET_PEER_LISTEN
+              value: 0.0.0.0:7380
+            - name: MARTLET_PEER_ADVERTISE
+              value: $(POD).martlet.$(NAMESPACE).svc:7380
+            # The first of the list creates the cluster. Further pods join through these three.
+            - name: MARTLET_JOIN
+              value: >-
+                martlet-0.martlet.$(NAMESPACE).svc:7380
+                martlet-1.martlet.$(NAMESPACE).svc:7380
+                martlet-2.martlet.$(NAMESPACE).svc:7380
+            # The root of the volume exists from the start. So a first pod that has lost its volume
+            # waits for the others, instead of creating a second cluster while they are down.
+            - name: MARTLET_DATA_DIR
+              value: /var/lib/martlet
+            - name: MARTLET_PASSWORD_FILE
+              value: /run/secrets/martlet/password
+            - name: MARTLET_CLUSTER_SECRET_FILE
+              value: /run/secrets/martlet/cluster-secret
+            # Client buffers (client-memory, 256mb) and the process itself come on top.
+            - name: MARTLET_MEMORY
+              value: 1gb
+          resources:
+            requests: {cpu: "1", memory: 2Gi}
+            limits: {memory: 2Gi}
+          # /health answers from the first moment, also during a long recovery.
+          startupProbe:
+            httpGet: {path: /health, port: admin}
+            periodSeconds: 2
+            failureThreshold: 60
+          # Never /ready: a restart does not help a node that waits for a quorum.
+          livenessProbe:
+            httpGet: {path: /health, port: admin}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: {path: /ready, port: admin}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/martlet}
+            - {name: secrets, mountPath: /run/secrets/martlet, readOnly: true}
+      volumes:
+        - name: secrets
+          secret:
+            secretName: martlet
+            # Octal 440.
+            defaultMode: 288
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 20Gi}

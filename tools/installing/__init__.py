@@ -1,0 +1,1 @@
+"""What tools/package and tools/install generate, and the checks of what they install."""
