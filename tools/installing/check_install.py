@@ -77,11 +77,10 @@ def check_sandbox(shell: Shell) -> None:
         martletctl status
         [ "$(node)" = $first ]
 
+        # A crash is reported with a backtrace.
         kill -SEGV $first
-        timeout 120 sh -c "while [ -e /proc/$first ]; do sleep 0.1; done"
-        systemctl start martlet@node1
-        journalctl --sync
-        journalctl --unit=martlet@node1 | grep 'Thread .* crashed'
+        timeout 60 sh -c 'until journalctl -u martlet@node1 | grep crashed; do sleep 1; done'
+        systemctl restart martlet@node1
         """
     )
 

@@ -55,6 +55,7 @@ stage_runtime() {
         [[ ${library%/*} -ef $runtime && ! -e $folder/${library##*/} ]] || continue
         copy_binary "$library" "$folder/${library##*/}" "\$ORIGIN"
     done < <(libraries_of "${users[@]}")
+    python3 "$parts/protect_stack.py" "$folder"/*
 }
 
 # martlet@NAME.service is martlet.service with a configuration file and directories of its own.

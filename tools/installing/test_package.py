@@ -84,6 +84,11 @@ class PackageTests(unittest.TestCase):
             self.assertNotIn(swift, output)
             self.assertNotIn("not found", output)
 
+    def test_nothing_needs_the_executable_stack_that_the_unit_forbids(self) -> None:
+        files = [*self.prefix.glob("bin/*"), *self.prefix.glob("lib/martlet/*")]
+        stacks = re.findall(r"GNU_STACK.* (RWE?) ", run(["readelf", "--segments", "-W", *files]))
+        self.assertEqual(set(stacks), {"RW"})
+
     def test_the_package_declares_its_libraries_and_its_configuration(self) -> None:
         depends = run(["dpkg-deb", "--field", self.deb, "Depends"])
         for library in ("libc6", "libuv1", "libmicrohttpd12", "libssl3"):
