@@ -2,6 +2,7 @@
 
 For each way to install, the page's commands run as they are written, in a root that is booted with
 systemd in a network namespace of its own. Only downloads and the build use this machine's network.
+The installation from source clones the last commit, without uncommitted changes.
 """
 
 import argparse

@@ -99,7 +99,7 @@ class PackageTests(unittest.TestCase):
         self.assertFalse((self.scratch / "deb/var").exists())
 
     def test_instances_of_the_template_unit_share_no_files(self) -> None:
-        unit = (self.scratch / "deb/lib/systemd/system/martlet@.service").read_text()
+        unit = (self.scratch / "deb/usr/lib/systemd/system/martlet@.service").read_text()
         for key in ("ExecStart", "StateDirectory", "WorkingDirectory", "RuntimeDirectory"):
             self.assertRegex(unit, f"(?m)^{key}=.*%i")
 
