@@ -93,6 +93,8 @@ def check_package(root: Root, packages: Path, later: Path) -> None:
     root.run("apt-get update; apt-get install --download-only ~/*.deb curl redis-tools")
     with root.booted() as shell:
         shell(commands("Install the package") + "! systemctl is-active martlet")
+        bare = shell("unshare -m sh -c 'mount -t tmpfs none /proc; martletctl --version' || :")
+        expect("/proc is not mounted" in bare, f"without /proc, martletctl printed: {bare}")
         shell("systemd-analyze verify --man=no martlet.service martlet@node1.service")
         shell(commands("Run a single node"))
         use_cluster(shell, "Start them with systemd")
