@@ -60,8 +60,10 @@ func program(_ folder: String, _ dependencies: [String]) -> Target {
 }
 
 extension Target {
-    func using(plugin: String) -> Target {
+    /// - Parameter inputs: folders of the target that only the plugin reads.
+    func using(plugin: String, inputs: [String] = []) -> Target {
         plugins = [.plugin(name: plugin)]
+        exclude += inputs
         return self
     }
 }
@@ -126,6 +128,9 @@ let package = Package(
         .plugin(
             name: "MartletCommitPlugin", capability: .buildTool(),
             path: "tools/MartletCommitPlugin", exclude: ["record-commit.sh"]),
+        .plugin(
+            name: "MartletEmbedPlugin", capability: .buildTool(),
+            path: "tools/MartletEmbedPlugin", exclude: ["embed.sh"]),
         // Layer 1: pure.
         library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),
@@ -165,7 +170,8 @@ let package = Package(
                 "Backups", "CMicroHTTPD", "Commands", "Essentials", "Logging", "MartletBuild",
                 "Membership",
                 "Placement", "Platform", "Settings",
-            ]),
+            ]
+        ).using(plugin: "MartletEmbedPlugin", inputs: ["Dashboard"]),
         // Layer 4.
         library(
             "Server",

@@ -11,6 +11,8 @@ public protocol AdminBackend: Sendable {
 
     func status() throws(AdminError) -> StatusReport
     func ring() throws(AdminError) -> RingReport
+    /// Asks all members that can be reached.
+    func statistics() throws(AdminError) -> StatisticsReport
     func hints() throws(AdminError) -> HintReport
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport
     /// Has replicas compare what they hold now.

@@ -6,12 +6,13 @@ public import MartletSettings
 
 /// Turns requests to the admin port into answers. Does no I/O of its own.
 ///
-///     GET  /              a page to look at
+///     GET  /              the dashboard; its files are below /dashboard/
 ///     GET  /health        200 as long as the process answers; no password needed
 ///     GET  /ready         200 when the node serves requests, 503 and the reason when not; likewise
 ///     GET  /metrics       Prometheus' text format
 ///     GET  /v1            the addresses below
 ///     GET  /v1/status     `StatusReport`
+///     GET  /v1/statistics `StatisticsReport`
 ///     GET  /v1/ring       `RingReport`
 ///     GET  /v1/hints      `HintReport`
 ///     GET  /v1/repair     `RepairReport`; with `?partitions` each partition, too
@@ -67,6 +68,7 @@ public struct AdminRouter: Sendable {
     private static let routes: [(path: String, methods: [String])] = [
         ("/", ["GET"]), ("/health", ["GET"]), ("/ready", ["GET"]), ("/metrics", ["GET"]),
         ("/v1", ["GET"]), ("/v1/status", ["GET"]), ("/v1/ring", ["GET"]),
+        ("/v1/statistics", ["GET"]),
         ("/v1/hints", ["GET"]), ("/v1/repair", ["GET", "POST"]),
         ("/v1/keyspaces", ["GET", "PUT", "DELETE"]),
         ("/v1/transfers", ["GET"]), ("/v1/leave", ["POST"]), ("/v1/weigh", ["POST"]),
@@ -93,6 +95,7 @@ public struct AdminRouter: Sendable {
 
         // libmicrohttpd leaves out the body of an answer to HEAD.
         let method = request.method == "HEAD" ? "GET" : request.method
+        if method == "GET", let file = AdminPage.file(at: request.path) { return file }
         guard let route = Self.routes.first(where: { $0.path == request.path }) else {
             return .error(404, "there is nothing at '\(request.path)' (see /v1)")
         }
@@ -118,7 +121,6 @@ public struct AdminRouter: Sendable {
         _ request: HTTPRequest, _ method: String
     ) throws(AdminError) -> HTTPResponse {
         switch request.path {
-        case "/": return AdminPage.response
         case "/health": return .text(200, "ok")
         case "/ready":
             return backend.unreadiness.map { .text(503, $0) } ?? .text(200, "ready")
@@ -128,6 +130,7 @@ public struct AdminRouter: Sendable {
         case "/v1":
             return .json(["paths": .array(Self.routes.map { .string($0.path) })])
         case "/v1/status": return .json(try backend.status().json)
+        case "/v1/statistics": return .json(try backend.statistics().json)
         case "/v1/ring": return .json(try backend.ring().json)
         case "/v1/hints": return .json(try backend.hints().json)
         case "/v1/repair":

@@ -12,6 +12,16 @@ public enum FileSystem {
         return Int(facts.f_bavail) * Int(facts.f_frsize)
     }
 
+    /// The size of the file system where `path` is, without blocks that are reserved for root.
+    public static func sizeBytes(at path: String) throws(PlatformError) -> Int {
+        var facts = statvfs()
+        guard unsafe statvfs(path, &facts) == 0 else {
+            throw .last(operation: "reading the size of the file system", subject: path)
+        }
+        return (Int(facts.f_blocks) - Int(facts.f_bfree) + Int(facts.f_bavail))
+            * Int(facts.f_frsize)
+    }
+
     public static func exists(_ path: String) -> Bool { unsafe access(path, F_OK) == 0 }
 
     public static func isDirectory(_ path: String) -> Bool {

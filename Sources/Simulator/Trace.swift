@@ -147,6 +147,7 @@ struct Trace {
             case .inquiry: return "how far is moving?"
             case .progress(let progress):
                 return "settled in epoch \(progress.settledEpoch), verified \(progress.verified)"
+            case .statistics: return "statistics"
             case .detector(let message): return "\(message.body)"
             case .consensus(let message): return text(message)
             case .survey(_, let lost): return "without \(lost), what do you know?"

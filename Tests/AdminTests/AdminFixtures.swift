@@ -219,6 +219,11 @@ final class FixedBackend: AdminBackend {
         return try keyspaces()
     }
 
+    func statistics() throws(AdminError) -> StatisticsReport {
+        try check()
+        return StatisticsReport(nodes: [(1, ["commands": 7]), (2, nil)])
+    }
+
     func metrics() throws(AdminError) -> [Metric] {
         try check()
         return [

@@ -33,7 +33,7 @@ import Testing
             ("/v1/status", "application/json"), ("/v1/ring", "application/json"),
             ("/v1/hints", "application/json"), ("/v1/repair", "application/json"),
             ("/v1/keyspaces", "application/json"), ("/v1/transfers", "application/json"),
-            ("/v1/backup", "application/json"),
+            ("/v1/backup", "application/json"), ("/v1/statistics", "application/json"),
             ("/v1/explain?key=a", "application/json"), ("/v1/config", "application/json"),
             ("/v1/metrics", "application/json"),
         ] {
@@ -352,8 +352,30 @@ import Testing
         let policy = page.headers.first { $0.name == "Content-Security-Policy" }?.value ?? ""
         #expect(policy.contains("default-src 'none'"))
         #expect(policy.contains("frame-ancestors 'none'"))
+        #expect(policy.contains("require-trusted-types-for 'script'"))
+        #expect(!policy.contains("unsafe"))
         let html = String(decoding: page.body, as: UTF8.self)
         #expect(!html.contains("http://") && !html.contains("https://"))
         #expect(!html.contains("innerHTML"))
+    }
+
+    @Test func `the dashboard's files are served with their types, and only by GET`() {
+        for (name, type) in [
+            ("main.js", "text/javascript"), ("style.css", "text/css"),
+            ("icon.svg", "image/svg+xml"),
+        ] {
+            #expect(ask("GET", "/dashboard/" + name).contentType == type + "; charset=utf-8")
+        }
+        for target in ["/dashboard/", "/dashboard/none.js", "/dashboard/../dashboard/main.js"] {
+            #expect(ask("GET", target).status == 404, "\(target)")
+        }
+        #expect(ask("POST", "/").status == 405)
+    }
+
+    @Test func `a member that did not respond has null statistics`() throws {
+        let nodes = try json(ask("GET", "/v1/statistics"))["nodes"]?.elements ?? []
+        #expect(nodes.map { $0["number"]?.integer } == [1, 2])
+        #expect(nodes.first?["statistics"]?["commands"]?.integer == 7)
+        #expect(nodes.last?["statistics"] == JSON.null)
     }
 }

@@ -32,6 +32,7 @@ internal import MartletPlacement
 ///                          (varint each)
 ///     21 inquiry           as 22, of releases that split no partitions; read and not sent
 ///     22 inquiry           how far is moving partitions? Who answers can read all plans
+///     50 statistics        see `StatisticsMessage`
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -45,6 +46,8 @@ public enum ControlMessage: Sendable, Equatable {
     case fetch
     /// Not for the control plane: failure detectors talk past it.
     case detector(DetectorMessage)
+    /// Not for the control plane: the admin port collects the members' statistics.
+    case statistics(StatisticsMessage)
     case consensus(RaftMessage)
     /// Not for the control plane: where members say that they are. See `AddressBook`.
     case addresses([AddressNotice])
@@ -94,6 +97,9 @@ public enum ControlMessage: Sendable, Equatable {
         case .fetch: bytes.append(11)
         case .detector(let message):
             bytes.append(12)
+            message.encode(into: &bytes)
+        case .statistics(let message):
+            bytes.append(50)
             message.encode(into: &bytes)
         case .consensus(let message):
             bytes.append(Self.consensusKind)
@@ -159,6 +165,7 @@ public enum ControlMessage: Sendable, Equatable {
         case 10: self = .adopted(epoch: try reader.readVarint())
         case 11: self = .fetch
         case 12: self = .detector(try DetectorMessage(from: &reader))
+        case 50: self = .statistics(try StatisticsMessage(from: &reader))
         case Self.consensusKind: self = .consensus(try RaftMessage(from: &reader))
         case Self.clockKind: self = .clock(try ClockMessage(from: &reader))
         case 15:

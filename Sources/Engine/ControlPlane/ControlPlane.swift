@@ -230,7 +230,7 @@ public struct ControlPlane: Sendable {
             answer(survey: id, without: lost, to: node, now: now, into: &effects)
         case .surveyed(let id, let survey):
             noteSurvey(survey, id, from: node, now: now, into: &effects)
-        case .joinRequest, .detector, .addresses, .clock: break
+        case .joinRequest, .detector, .addresses, .clock, .statistics: break
         case .consensus(let message):
             agree(.received(message, from: node), now: now, into: &effects)
         case .propose(let id, let change):
@@ -354,7 +354,7 @@ public struct ControlPlane: Sendable {
             case .refused(let id, let reason, _): effects.append(.refused(id, reason: reason))
             case .joinRequest, .propose, .prepare, .prepared, .release, .topology, .adopted,
                 .fetch, .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry,
-                .progress:
+                .progress, .statistics:
                 break
             }
         }

@@ -70,6 +70,10 @@ protocol ControlServices: AnyObject, Sendable {
     func adopt(_ topology: Topology, done: @escaping @Sendable () -> Void)
     /// Writes that clients have begun and that are not stored yet, on all loops.
     func countUnstoredWrites(origin: Int, done: @escaping @Sendable (Int) -> Void)
+    /// Calls `done` on the loop `origin` with this node's statistics as JSON text; not at all if
+    /// the node is too busy to make them.
+    func readStatistics(
+        of number: NodeNumber, origin: Int, done: @escaping @Sendable ([UInt8]) -> Void)
     /// How far all loops together are with moving partitions.
     func gatherMoveProgress(origin: Int, done: @escaping @Sendable (MoveProgress) -> Void)
 }

@@ -27,6 +27,7 @@ final class ControlShell {
     private var isMoving = false
     private var timer: Timer?
     private let facts: NodeFacts
+    let statistics: StatisticsExchange
     let detector: DetectorShell
     let clock: ClockShell
 
@@ -58,6 +59,7 @@ final class ControlShell {
         plane = ControlPlane(
             id: services.nodeID, topology: topology, consensus: consensus, promise: promise,
             seed: random.next())
+        statistics = StatisticsExchange(host, services)
         detector = DetectorShell(host, services, seed: random.next())
         clock = ClockShell(host, services, topology)
         plane.driftMsMax = UInt64(host.configuration.clockDriftMsMax)
@@ -144,6 +146,8 @@ final class ControlShell {
         if let node, link.rawValue != 0 { lastLinks[node] = link }
         if case .detector(let message) = message {
             if let node { detector.receive(message, from: node, link) }
+        } else if case .statistics(let message) = message {
+            if let node { statistics.receive(message, from: node, link) }
         } else if case .clock(let message) = message {
             if let node { clock.apply(.received(message, from: node), on: link) }
         } else if case .addresses(let notices) = message {

@@ -86,6 +86,7 @@ final class StartingNode: AdminBackend {
 
     func status() throws(AdminError) -> StatusReport { throw refusal }
     func ring() throws(AdminError) -> RingReport { throw refusal }
+    func statistics() throws(AdminError) -> StatisticsReport { throw refusal }
     func hints() throws(AdminError) -> HintReport { throw refusal }
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport { throw refusal }
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport { throw refusal }

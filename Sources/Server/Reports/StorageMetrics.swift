@@ -54,6 +54,10 @@ struct StorageMetrics {
             .gauge(
                 "martlet_disk_free_bytes", "Free space of the file system of 'data-dir'.",
                 Double(statistics.freeBytes)),
+            Metric(
+                "martlet_disk_size_bytes", .gauge,
+                "Size of the file system of 'data-dir', without blocks reserved for root.",
+                services.diskSizeBytes.map { [MetricSample(Double($0))] } ?? []),
             .gauge(
                 "martlet_disk_state",
                 "0 with ample space; 1 when it is low, and new values are refused; 2 when it is "

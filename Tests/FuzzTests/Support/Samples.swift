@@ -225,6 +225,7 @@ enum Samples {
             .refused(id, reason: "not now", isFinal: false),
             .prepare(preparation), .prepared(preparation, isEmpty: true), .release(preparation),
             .adopted(epoch: 9), .fetch,
+            .statistics(.request(id: 300)), .statistics(.response(id: 300, json: [0x7B, 0x7D])),
             .inquiry,
             .progress(MoveProgress(settledEpoch: 300, verified: [PartitionID(rawValue: 200)])),
             .addresses([

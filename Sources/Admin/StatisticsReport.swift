@@ -1,0 +1,34 @@
+public import MartletEssentials
+
+/// `GET /v1/statistics`: the build, disk, traffic and repair backlog of every member, collected by
+/// the node that was asked.
+public struct StatisticsReport: Sendable {
+    /// By number. A member's statistics are passed on as it sent them, so that a later release can
+    /// add fields; they are nil if it did not respond.
+    public var nodes: [(number: Int, statistics: JSON?)]
+
+    public init(nodes: [(number: Int, statistics: JSON?)]) { self.nodes = nodes }
+
+    /// Scripted against: names may be added, never changed.
+    ///
+    ///     {"nodes": [{"number", "statistics": null, or
+    ///        {"version", "commit", "started_at_ms", "uptime_ms", "unreadiness",
+    ///         "warnings": [text], "clients", "keys", "memory_bytes", "shedding_load",
+    ///         "partitions_unavailable",
+    ///         "disk": {"state", "size_bytes", "free_bytes", "data_bytes"},
+    ///         "commands", "writes", "errors": {code: count}, "latency_us": [[from, to, count]],
+    ///         "hints": {"records", "bytes", "oldest_seconds", "dirty_partitions",
+    ///                   "targets": [node]},
+    ///         "repair": {"age_seconds", "period_seconds", "keys_repaired"},
+    ///         "tombstones": {"count", "age_seconds", "purged", "waits_for": [node]}}}]}
+    ///
+    /// `commands`, `writes`, `errors`, `latency_us`, `keys_repaired` and `purged` count from the
+    /// member's start. `latency_us` has the histogram's buckets that are not empty. What is not
+    /// known or does not apply is null.
+    public var json: JSON {
+        [
+            "nodes": .array(
+                nodes.map { ["number": .integer($0.number), "statistics": $0.statistics ?? .null] })
+        ]
+    }
+}

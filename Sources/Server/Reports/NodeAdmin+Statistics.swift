@@ -1,0 +1,32 @@
+internal import MartletAdmin
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlatform
+
+extension NodeAdmin {
+    /// A member needs a round trip, a pass of each of its loops and a turn on a worker thread.
+    private static let statisticsTimeoutMs: UInt64 = 1000
+
+    func statistics() throws(AdminError) -> StatisticsReport {
+        let state = services.currentState
+        let others = state.reachable
+        let latch = Latch<StatisticsExchange.Responses>()
+        services.mailboxes[0].send(
+            .call { host in
+                guard let exchange = host.shard?.control?.statistics else { return }
+                exchange.request(from: others, timeoutMs: Self.statisticsTimeoutMs) {
+                    latch.open($0)
+                }
+            })
+        let readings = try services.collect(timeoutMs: Self.loopTimeoutMs) { ShardReading($0) }
+        let own = NodeStatistics(
+            services, number: number, readings, nowNs: SystemClock.monotonicNs())
+        let responses = latch.wait(timeoutMs: Self.statisticsTimeoutMs + Self.loopTimeoutMs) ?? [:]
+        return StatisticsReport(
+            nodes: state.topology.members.map { member in
+                // A response that cannot be parsed is reported as none.
+                let received = responses[member.number].flatMap { try? JSON(parsing: $0) }
+                return (Int(member.number.rawValue), member.number == number ? own.json : received)
+            })
+    }
+}
