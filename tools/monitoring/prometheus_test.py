@@ -1,0 +1,101 @@
+"""Checks the alert rules and the Grafana dashboard with promtool and against real metrics."""
+
+import json
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+from .checks import Failure, expect_equal
+from .cluster import Cluster, Node
+
+# Prometheus adds these labels to every series.
+TARGET_LABELS = {"job", "instance"}
+GRAFANA_VARIABLES = {"$__rate_interval": "1m", "$job": "martlet", "$instance": ".*"}
+
+
+def test_monitoring_files(cluster: Cluster, config: Path) -> None:
+    rules = config / "prometheus-alerts.yml"
+    rule_tests = Path(__file__).with_name("alerts_test.yml")
+    promtool("check", "rules", "--lint-fatal", rules)
+    promtool("test", "rules", rule_tests)
+    # One text for each rule, with its annotations.
+    alerts = rules.read_text().split("- alert: ")[1:]
+    expect_equal(
+        {alert.split()[0] for alert in alerts},
+        set(re.findall(r'alertname="(\w+)"', rule_tests.read_text())), "alerts that are tested")
+
+    dashboard = json.loads((config / "grafana-dashboard.json").read_text())
+    targets = list(panel_targets(dashboard))
+    recordings = [
+        {"record": f"query_{index}", "expr": expand(target["expr"])}
+        for index, target in enumerate(targets)]
+    # JSON is YAML, and promtool parses the expression of a recording rule.
+    queries = cluster.directory / "queries.yml"
+    queries.write_text(json.dumps({"groups": [{"name": "grafana", "rules": recordings}]}))
+    promtool("check", "rules", queries)
+
+    labels = exported_labels(cluster)
+    variables = [each.get("definition", "") for each in dashboard["templating"]["list"]]
+    panels = [f"{target['expr']} {target.get('legendFormat', '')}" for target in targets]
+    for text in alerts + panels + variables:
+        check_names(text, labels)
+    print(f"ok: {len(alerts)} alert rules and {len(targets)} Grafana queries")
+
+
+def promtool(*arguments: str | Path) -> None:
+    outcome = subprocess.run(["promtool", *arguments], check=False, capture_output=True, text=True)
+    if outcome.returncode != 0:
+        raise Failure(f"promtool failed:\n{outcome.stdout}{outcome.stderr}")
+
+
+def panel_targets(container: Any) -> Iterator[Any]:
+    for panel in container.get("panels", []):
+        yield from panel.get("targets", [])
+        yield from panel_targets(panel)
+
+
+def expand(expression: str) -> str:
+    for variable, value in GRAFANA_VARIABLES.items():
+        expression = expression.replace(variable, value)
+    return expression
+
+
+def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
+    """The label names of each metric that running nodes export."""
+    # A metric with no samples shows no labels: make an error reply.
+    cluster.nodes[0].send(["NO-SUCH-COMMAND"])
+    labels: dict[str, set[str]] = {}
+    nodes = cluster.nodes
+    if b"tls-cert-file" in subprocess.check_output([cluster.binaries / "martlet", "--help"]):
+        nodes = [*nodes, start_tls_node(cluster)]
+    else:
+        print("not checked, since this build has no TLS: the name of the certificate metric")
+        labels["martlet_tls_certificate_expiry_timestamp_seconds"] = {"certificate"}
+    for text in (node.request("/metrics") for node in nodes):
+        for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
+            labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))
+    return labels
+
+
+def start_tls_node(cluster: Cluster) -> Node:
+    """The certificate metric exists only with TLS."""
+    folder = cluster.directory / "certificates"
+    subprocess.check_output(
+        [cluster.binaries / "martletctl", "tls", "init", "--dir", folder, "localhost"])
+    return cluster.start("tls", {
+        "partitions": 64, "tls": "optional", "tls-ca-cert-file": folder / "ca.crt",
+        "tls-cert-file": folder / "localhost.crt", "tls-key-file": folder / "localhost.key"})
+
+
+def check_names(text: str, labels: dict[str, set[str]]) -> None:
+    """Fails unless the metrics in `text` exist, and one of them has each label that it uses."""
+    metrics = set(re.findall(r"\bmartlet_\w+", text))
+    expect_equal(metrics - labels.keys(), set(), f"unknown metrics in {text!r}")
+    used = set(re.findall(r'(\w+)(?:=~?|!=|!~)"', text))
+    used.update(re.findall(r"(?:\$labels\.|\{\{)(\w+)", text))
+    for names in re.findall(r"\b(?:by|on|without) \(([^)]*)\)", text):
+        used.update(re.findall(r"\w+", names))
+    known = TARGET_LABELS.union(*(labels[metric] for metric in metrics))
+    expect_equal(used - known, set(), f"unknown labels in {text!r}")
