@@ -13,8 +13,10 @@ extension Topology {
     public func applying(
         _ change: TopologyChange, clusterIsEmpty: Bool, isStaged: Bool = false
     ) throws(TopologyRefusal) -> Topology {
+        try require(change.requiredLevel, for: "this change")
         var next = self
         switch change {
+        case .finalize(let level): try next.finalize(level)
         case .join(let description): try next.join(description)
         case .updateAddresses(let id, let addresses):
             let index = try indexOfMember(id)

@@ -3,10 +3,10 @@ internal import MartletPlacement
 
 // The format of a topology. On disk and on the wire. Never reorder or reuse.
 //
-//     version (1) = 9, or 8 where all keys are at all replicas, or 7 where partitions were never
-//         split besides, or 6 without a plan besides, or 5 where nothing is moved besides, or 4
-//         where all fences are the epoch besides, or 3 without lost members besides, or 2 without
-//         keyspaces besides
+//     version (1) = 10, or 9 at feature level 1, or 8 where all keys are at all replicas besides,
+//         or 7 where partitions were never split besides, or 6 without a plan besides, or 5 where
+//         nothing is moved besides, or 4 where all fences are the epoch besides, or 3 without lost
+//         members besides, or 2 without keyspaces besides
 //     cluster id (16)
 //     epoch (8, big-endian)
 //     n (1)
@@ -24,18 +24,19 @@ internal import MartletPlacement
 //     version 8: the epoch that last split partitions (varint); 1 (1) where there is a plan, else 0
 //     version 7, and from 8 on where there is one: the plan (see MovePlan.swift)
 //     version 9: tiers (see ReplicaCounts.swift)
-//     placement (see PlacementTable+Coding.swift), to the end
+//     placement (see PlacementTable+Coding.swift)
+//     version 10: sections (see TopologySection.swift)
 //
 // A topology is written as the oldest version that has room for it, so that members of the releases
 // before read it as long as they can. Version 1 has after n the number (2, big-endian) of the
 // member that decided alone about changes, and is only read.
 //
-// A later version adds fields between the members and the placement and keeps the rest. A reader
-// takes every version up to its own, with the default that the field's comment names for what an
-// older one lacks; it refuses newer ones, since it cannot know what it would ignore.
+// New fields are added as sections. A reader accepts every version up to its own and uses defaults
+// for the fields that an older one lacks. It rejects newer versions.
 
 extension Topology {
-    static let version: UInt8 = 9
+    static let version: UInt8 = 10
+    private static let versionWithoutSections: UInt8 = 9
     private static let versionWithoutTiers: UInt8 = 8
     private static let versionWithoutSplits: UInt8 = 7
     private static let versionWithoutPlan: UInt8 = 6
@@ -59,8 +60,10 @@ extension Topology {
         let lost = members.filter(\.isLost)
         let leaving = members.filter(\.isLeaving)
         let version =
-            if tiers != Tiers() {
+            if featureLevel >= .topologySections {
                 Self.version
+            } else if tiers != Tiers() {
+                Self.versionWithoutSections
             } else if splitEpoch > 0 {
                 Self.versionWithoutTiers
             } else if plan != nil {
@@ -103,6 +106,7 @@ extension Topology {
         plan?.encode(into: &bytes)
         if version >= 9 { tiers.encode(into: &bytes) }
         placement.encode(into: &bytes)
+        if version >= 10 { TopologySection.encode(sections, into: &bytes) }
     }
 
     /// Reads a topology and checks its invariants.
@@ -138,6 +142,10 @@ extension Topology {
             placement: placement, flushStamp: flushStamp, keyspaces: keyspaces,
             fences: runs ?? Array(repeating: epoch, count: placement.partitioning.count),
             splitEpoch: splitEpoch, transfers: transfers, goal: goal, plan: plan, tiers: tiers)
+        if version >= 10 {
+            set(try TopologySection.list(from: &reader))
+            guard featureLevel >= .topologySections else { throw .invalid("no feature level") }
+        }
         if let defect { throw .invalid(defect) }
     }
 

@@ -44,13 +44,16 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var plan: MovePlan?
     /// Which of a partition's replicas keep a key. Follows the keyspaces' n by a plan.
     public internal(set) var tiers = Tiers()
+    /// Determines which formats and messages the members may use. It never decreases.
+    public internal(set) var featureLevel = FeatureLevel.initial
 
     /// The topology of a new cluster of one.
     ///
     /// - Precondition: `member.defect == nil`; `Partitioning.isValid(count: partitions)`;
     ///   `1 <= n <= PlacementTable.replicasMax`.
     public static func founded(
-        by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int
+        by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int,
+        featureLevel: FeatureLevel = .initial
     ) -> Topology {
         invariant(member.defect == nil, member.defect ?? "")
         invariant((1...PlacementTable.replicasMax).contains(n), "n \(n)")
@@ -59,7 +62,8 @@ public struct Topology: Hashable, Sendable {
             clusterID: clusterID, epoch: 1, n: n, members: [first],
             nextNumber: NodeNumber(rawValue: 2),
             placement: .solve(partitions: partitions, n: n, members: [Capacity(first)]),
-            flushStamp: 0, fences: Array(repeating: 1, count: partitions))
+            flushStamp: 0, fences: Array(repeating: 1, count: partitions),
+            featureLevel: featureLevel)
     }
 
     /// The same for a cluster that goes on with the data of another one, which is no more: nobody
@@ -68,10 +72,13 @@ public struct Topology: Hashable, Sendable {
     /// - Precondition: that of the above; `before.keyspaces.defect(n: n) == nil`.
     public static func founded(
         by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int,
-        after before: Topology
+        featureLevel: FeatureLevel = .initial, after before: Topology
     ) -> Topology {
         invariant(before.keyspaces.defect(n: n) == nil, before.keyspaces.defect(n: n) ?? "")
-        var next = founded(by: member, clusterID: clusterID, n: n, partitions: partitions)
+        var next = founded(
+            by: member, clusterID: clusterID, n: n, partitions: partitions,
+            featureLevel: featureLevel)
+        next.set(before.sections)
         let first = Member(number: before.nextNumber, description: member)
         next.members = [first]
         next.nextNumber = NodeNumber(rawValue: first.number.rawValue + 1)

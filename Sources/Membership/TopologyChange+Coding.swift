@@ -18,6 +18,7 @@ internal import MartletPlacement
 //     11 steer           order (1), plan (varint)
 //     12 split           partitions (varint)
 //     13 replicate       n (varint)
+//     14 finalize        feature level (1)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -36,6 +37,7 @@ extension TopologyChange {
         case steer = 11
         case split = 12
         case replicate = 13
+        case finalize = 14
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -82,6 +84,7 @@ extension TopologyChange {
         case .replicate(let n):
             bytes.append(Kind.replicate.rawValue)
             bytes.appendVarint(UInt64(clamping: n))
+        case .finalize(let level): bytes += [Kind.finalize.rawValue, level.rawValue]
         case .forget(let ids):
             bytes.append(Kind.forget.rawValue)
             bytes.appendVarint(UInt64(ids.count))
@@ -124,6 +127,7 @@ extension TopologyChange {
             self = .steer(order, plan: try reader.readVarint())
         case .split: self = .split(partitions: Int(clamping: try reader.readVarint()))
         case .replicate: self = .replicate(n: Int(clamping: try reader.readVarint()))
+        case .finalize: self = .finalize(FeatureLevel(rawValue: try reader.readByte()))
         case .forget:
             var ids: [UniqueID] = []
             for _ in 0..<(try reader.readCount(max: Self.forgottenMax)) {

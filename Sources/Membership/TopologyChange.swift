@@ -28,6 +28,8 @@ public enum TopologyChange: Hashable, Sendable {
     case setKeyspace(prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
+    /// Raises the cluster's feature level, once every member has durably committed to it.
+    case finalize(FeatureLevel)
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -37,7 +39,8 @@ public enum TopologyChange: Hashable, Sendable {
     var isAlwaysPlanned: Bool {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
-        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer:
+        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
+            .finalize:
             false
         }
     }
@@ -60,7 +63,7 @@ extension Topology {
             }
         case .setKeyspace(let prefix, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
-        case .updateAddresses, .flush, .steer: false
+        case .updateAddresses, .flush, .steer, .finalize: false
         }
     }
 
@@ -92,12 +95,15 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     case planStaged
     case planPaused
     case planAborted
+    /// The cluster's feature level does not allow the change, or cannot be raised.
+    case featureLevel(String)
 
     public var description: String {
         switch self {
         case .memberUnknown(let id): "no member has the id \(id)"
         case .memberInvalid(let defect), .keyspaceInvalid(let defect), .shapeInvalid(let defect):
             defect
+        case .featureLevel(let reason): reason
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "
                 + "try again"

@@ -34,6 +34,8 @@ public struct TopologyStep: Hashable, Sendable {
     fileprivate var n: Int?
     /// Likewise.
     fileprivate var tiers: Tiers?
+    /// The sections that differ.
+    fileprivate var sections: [TopologySection] = []
 
     /// What is different about partitions on their way.
     fileprivate struct Moves: Hashable {
@@ -82,6 +84,8 @@ public struct TopologyStep: Hashable, Sendable {
             moves: Self.moves(from: earlier, to: later))
         n = later.n == earlier.n ? nil : later.n
         tiers = later.tiers == earlier.tiers ? nil : later.tiers
+        let unchanged = earlier.sections
+        sections = later.sections.filter { !unchanged.contains($0) }
     }
 
     private static func moves(from earlier: Topology, to later: Topology) -> Moves {
@@ -125,6 +129,7 @@ extension Topology {
         next.flushStamp = step.flushStamp
         next.n = step.n ?? n
         next.tiers = step.tiers ?? tiers
+        next.set(step.sections)
         next.members.removeAll { step.removed.contains($0.number) }
         for member in step.changed {
             if let index = next.index(of: member.number) {
@@ -177,7 +182,8 @@ extension TopologyStep.Placement {
 //
 //     version (1) = 0x84, or 0x83 where n is the same, or 0x82 where the plan is, too, or 0x81
 //         where nothing about moves is different, and no member leaves: a topology that stands
-//         there whole begins below 0x80. 0x10 more where tiers are different
+//         there whole begins below 0x80. 0x10 more where tiers are different, and 0x20 more where
+//         sections are
 //     epoch that it goes on from, its own, next number, flush stamp (4 varints)
 //     members that are new or different: count (varint), then each, and (1) 1 where it is lost, and
 //         2 more where it leaves
@@ -195,6 +201,7 @@ extension TopologyStep.Placement {
 //     version 0x83: the plan (see MovePlan.swift)
 //     version 0x84: n (1). It changes with the plan only
 //     where they are different: tiers (see ReplicaCounts.swift)
+//     where any are different: those sections (see TopologySection.swift)
 
 extension TopologyStep {
     private static let version: UInt8 = 0x84
@@ -202,6 +209,7 @@ extension TopologyStep {
     private static let versionWithoutPlan: UInt8 = 0x82
     private static let versionWithoutMoves: UInt8 = 0x81
     private static let changesTiers: UInt8 = 0x10
+    private static let changesSections: UInt8 = 0x20
 
     /// Whether a command of the log is a step, and not a whole topology.
     public static func isStep(_ bytes: [UInt8]) -> Bool { (bytes.first ?? 0) >= 0x80 }
@@ -210,7 +218,8 @@ extension TopologyStep {
         let isAboutMoves = moves != Moves() || changed.contains(where: \.isLeaving)
         let oldest = isAboutMoves ? Self.versionWithoutPlan : Self.versionWithoutMoves
         let version = moves.plan == nil ? oldest : n == nil ? Self.versionWithoutN : Self.version
-        bytes.append(tiers == nil ? version : version | Self.changesTiers)
+        let tiersFlag = tiers == nil ? 0 : Self.changesTiers
+        bytes.append(version | tiersFlag | (sections.isEmpty ? 0 : Self.changesSections))
         for number in [base, epoch, UInt64(nextNumber.rawValue), flushStamp] {
             bytes.appendVarint(number)
         }
@@ -228,11 +237,12 @@ extension TopologyStep {
         moves.plan?.encode(into: &bytes)
         if let n, moves.plan != nil { bytes.append(UInt8(n)) }
         tiers?.encode(into: &bytes)
+        if !sections.isEmpty { TopologySection.encode(sections, into: &bytes) }
     }
 
     public init(from reader: inout ByteReader) throws(DecodingError) {
         let marks = try reader.readByte()
-        let version = marks & ~Self.changesTiers
+        let version = marks & ~(Self.changesTiers | Self.changesSections)
         guard Self.versionWithoutMoves...Self.version ~= version else {
             throw .unknownVersion(marks)
         }
@@ -261,7 +271,8 @@ extension TopologyStep {
             moves: version >= Self.versionWithoutPlan ? try Moves(from: &reader) : Moves())
         if version >= Self.versionWithoutN { moves.plan = try MovePlan(from: &reader) }
         if version >= Self.version { n = Int(try reader.readByte()) }
-        if marks != version { tiers = try Tiers(from: &reader) }
+        if marks & Self.changesTiers != 0 { tiers = try Tiers(from: &reader) }
+        if marks & Self.changesSections != 0 { sections = try TopologySection.list(from: &reader) }
     }
 
     fileprivate static func readPlacement(

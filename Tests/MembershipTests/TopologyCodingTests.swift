@@ -60,9 +60,9 @@ import Testing
 
     @Test func `a newer version is refused`() throws {
         var bytes = bytes(of: try cluster(2))
-        bytes[0] = 10
+        bytes[0] = 11
         var reader = ByteReader(bytes)
-        #expect(throws: DecodingError.unknownVersion(10)) { try Topology(from: &reader) }
+        #expect(throws: DecodingError.unknownVersion(11)) { try Topology(from: &reader) }
     }
 
     @Test func `who is lost is written down, with keyspaces and without`() throws {

@@ -1,0 +1,67 @@
+/// Determines which formats and peer messages a cluster may use.
+///
+/// Each build supports the levels `lowest...highest`. A cluster has one level, recorded in its
+/// topology, and no node stores or sends anything that belongs to a higher one. The previous
+/// release can therefore run beside this one, and reopen its directories, until an operator
+/// finalizes the upgrade. A cluster's level never decreases.
+///
+/// On disk and on the wire. Never reuse a number.
+public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
+    /// The formats of release 0.1.0, which does not announce a level.
+    public static let initial = FeatureLevel(rawValue: 1)
+    /// Release 0.2.0: the topology has sections (see `TopologySection`).
+    public static let topologySections = FeatureLevel(rawValue: 2)
+
+    /// The lowest level at which this build can run.
+    public static let lowest = initial
+    /// The highest level that this build supports.
+    public static let highest = topologySections
+
+    public let rawValue: UInt8
+
+    public init(rawValue: UInt8) { self.rawValue = rawValue }
+
+    public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
+
+    /// The error text for a feature that needs this level in a cluster that is at `current`.
+    ///
+    /// - Parameter feature: the subject of the sentence, such as the name of a command.
+    public func refusal(of feature: String, at current: FeatureLevel) -> String {
+        "\(feature) needs feature level \(self), but the cluster is at level \(current): upgrade "
+            + "every node, then run 'martletctl upgrade finalize'"
+    }
+}
+
+extension FeatureLevel: CustomStringConvertible {
+    public var description: String { String(rawValue) }
+}
+
+extension TopologyChange {
+    /// The lowest cluster level at which this change may be proposed.
+    public var requiredLevel: FeatureLevel {
+        switch self {
+        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
+            .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
+            .initial
+        }
+    }
+}
+
+extension Topology {
+    /// Throws unless the cluster has reached `level`.
+    ///
+    /// - Parameter feature: what needs the level, for the error text.
+    public func require(_ level: FeatureLevel, for feature: String) throws(TopologyRefusal) {
+        guard featureLevel < level else { return }
+        throw .featureLevel(level.refusal(of: feature, at: featureLevel))
+    }
+
+    mutating func finalize(_ level: FeatureLevel) throws(TopologyRefusal) {
+        guard level <= .highest else {
+            throw .featureLevel(
+                "the leader supports feature levels up to \(FeatureLevel.highest), not \(level): "
+                    + "upgrade every node first")
+        }
+        featureLevel = max(featureLevel, level)
+    }
+}

@@ -1,0 +1,82 @@
+internal import MartletEssentials
+
+// The list that ends a topology or a step from feature level 2 on. On disk and on the wire. Never
+// reorder or reuse the tags.
+//
+//     count (varint), then for each section, ascending by tag: tag (1), size (varint), payload
+//
+//     1 feature level    level (1)
+//
+// A field whose section is absent has its default value in a topology, and is unchanged by a step.
+// An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
+
+/// One field of a topology that was added at feature level 2 or later.
+///
+/// To add a field, add a case here and list it in `Topology.sections` for the levels that have it.
+/// Topologies, steps and log snapshots then carry it.
+enum TopologySection: Hashable, Sendable {
+    case featureLevel(FeatureLevel)
+
+    private var tag: UInt8 {
+        switch self {
+        case .featureLevel: 1
+        }
+    }
+
+    private func encodePayload(into bytes: inout [UInt8]) {
+        switch self {
+        case .featureLevel(let level): bytes.append(level.rawValue)
+        }
+    }
+
+    private init(tag: UInt8, payload reader: inout ByteReader) throws(DecodingError) {
+        switch tag {
+        case 1:
+            let level = FeatureLevel(rawValue: try reader.readByte())
+            guard (FeatureLevel.topologySections...FeatureLevel.highest).contains(level) else {
+                throw .invalid("feature level \(level)")
+            }
+            self = .featureLevel(level)
+        default: throw .invalid("topology section \(tag)")
+        }
+    }
+
+    static func encode(_ sections: [TopologySection], into bytes: inout [UInt8]) {
+        bytes.appendVarint(UInt64(sections.count))
+        for section in sections {
+            var payload: [UInt8] = []
+            section.encodePayload(into: &payload)
+            bytes.append(section.tag)
+            bytes.appendSized(payload)
+        }
+    }
+
+    static func list(from reader: inout ByteReader) throws(DecodingError) -> [TopologySection] {
+        var sections: [TopologySection] = []
+        for _ in 0..<(try reader.readCount(max: Int(UInt8.max))) {
+            let tag = try reader.readByte()
+            guard tag > sections.last?.tag ?? 0 else { throw .invalid("order of sections") }
+            var payload = ByteReader(try reader.readSized())
+            sections.append(try TopologySection(tag: tag, payload: &payload))
+            try payload.finish()
+        }
+        guard !sections.isEmpty else { throw .invalid("no sections") }
+        return sections
+    }
+}
+
+extension Topology {
+    /// The sections that this topology's feature level has, ascending by tag.
+    var sections: [TopologySection] {
+        guard featureLevel >= .topologySections else { return [] }
+        return [.featureLevel(featureLevel)]
+    }
+
+    mutating func set(_ sections: [TopologySection]) {
+        for section in sections {
+            switch section {
+            case .featureLevel(let level): featureLevel = max(featureLevel, level)
+            }
+        }
+    }
+}
