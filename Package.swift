@@ -235,7 +235,7 @@ let package = Package(
                 "PeerProtocol", "Placement", "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Membership", "Simulator"]),
+        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform"]),
         tests(

@@ -49,6 +49,9 @@ public protocol AdminBackend: Sendable {
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport
     /// Ends what is under way.
     func stopBackup() throws(AdminError) -> BackupReport
+    func upgrade() throws(AdminError) -> UpgradeReport
+    /// Raises the feature level to the highest that this node supports, and waits for the commit.
+    func finalizeUpgrade() throws(AdminError) -> UpgradeReport
     func explain(key: [UInt8]) throws(AdminError) -> KeyReport
     func metrics() throws(AdminError) -> [Metric]
 }

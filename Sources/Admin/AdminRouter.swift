@@ -37,6 +37,8 @@ public import MartletSettings
 ///     GET  /v1/backup     `BackupReport`
 ///     POST /v1/backup     `BackupOrder`: makes a backup of this node, or looks after those there
 ///     DELETE /v1/backup   ends what is under way of these
+///     GET  /v1/upgrade    `UpgradeReport`
+///     POST /v1/upgrade/finalize   raises the cluster's feature level
 ///     GET  /v1/explain    `KeyReport`; `?key=` percent-encoded
 ///     GET  /v1/config     `{"settings": [{"name", "value"}]}`; `?pattern=` as for CONFIG GET
 ///     PUT  /v1/config     `{"name", "value"}` changes a setting (POST does, too)
@@ -76,6 +78,7 @@ public struct AdminRouter: Sendable {
         ("/v1/abort", ["POST"]), ("/v1/remove", ["GET", "POST"]),
         ("/v1/forget", ["GET", "POST"]), ("/v1/recover", ["GET", "POST"]),
         ("/v1/backup", ["GET", "POST", "DELETE"]),
+        ("/v1/upgrade", ["GET"]), ("/v1/upgrade/finalize", ["POST"]),
         ("/v1/explain", ["GET"]), ("/v1/config", ["GET", "PUT", "POST"]),
         ("/v1/config/rewrite", ["POST"]), ("/v1/metrics", ["GET"]),
     ]
@@ -152,6 +155,8 @@ public struct AdminRouter: Sendable {
         case "/v1/forget", "/v1/remove": return try answerRemoval(.forget, request, method)
         case "/v1/recover": return try answerRemoval(.recover, request, method)
         case "/v1/backup": return try answerBackup(request, method)
+        case "/v1/upgrade": return .json(try backend.upgrade().json)
+        case "/v1/upgrade/finalize": return .json(try backend.finalizeUpgrade().json)
         case "/v1/explain":
             guard let key = request.parameter("key") else {
                 return .error(400, "say which key: /v1/explain?key=…")

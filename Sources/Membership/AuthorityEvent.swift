@@ -33,6 +33,8 @@ public enum AuthorityEvent: Hashable, Sendable {
     case prepared(by: NodeNumber, Preparation, isEmpty: Bool)
     /// A member has told how far it is with moving partitions.
     case progressed(by: NodeNumber, MoveProgress)
+    /// A member has responded to the `LevelRequest` of this round.
+    case announced(by: NodeNumber, round: UInt64, NodeBuild)
     /// A member has stored this epoch durably and serves by it.
     case adopted(by: NodeNumber, epoch: UInt64)
     /// The log of the members has taken this topology for good.
@@ -53,6 +55,8 @@ public enum AuthorityEffect: Hashable, Sendable {
     case release(NodeNumber, Preparation)
     /// Ask the member, which may be this node, how far it is with moving partitions.
     case inquire(NodeNumber)
+    /// Send the request to the member, which may be this node.
+    case requestLevel(NodeNumber, LevelRequest)
     /// Append the topology to the log of the members, and tell by `committed` or `declined`.
     case append(Topology)
     /// Send the topology to another member. Repeated until it has adopted it.

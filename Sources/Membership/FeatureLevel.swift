@@ -16,6 +16,7 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let lowest = initial
     /// The highest level that this build supports.
     public static let highest = topologySections
+    public static let supported = lowest...highest
 
     public let rawValue: UInt8
 
@@ -29,6 +30,22 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public func refusal(of feature: String, at current: FeatureLevel) -> String {
         "\(feature) needs feature level \(self), but the cluster is at level \(current): upgrade "
             + "every node, then run 'martletctl upgrade finalize'"
+    }
+
+    /// Why a node that supports `levels` is refused by a cluster at this level; nil if it is not.
+    ///
+    /// Both nodes log the text, and a handshake carries at most 256 characters of it.
+    public func refusal(ofNodeSupporting levels: ClosedRange<FeatureLevel>) -> String? {
+        if levels.upperBound < self {
+            return "the cluster is at feature level \(self), but the node supports only level "
+                + "\(levels.upperBound): upgrade the node to the release that the members run. "
+                + "Older nodes can join a new cluster only if it was founded with "
+                + "'--feature-level \(levels.upperBound)'"
+        }
+        guard levels.lowerBound > self else { return nil }
+        return "the cluster is at feature level \(self), but the node needs level "
+            + "\(levels.lowerBound) or higher: start it with the release that the members run, "
+            + "then upgrade one release at a time and run 'martletctl upgrade finalize' after each"
     }
 }
 

@@ -47,6 +47,8 @@ public struct TopologyAuthority: Sendable {
         /// The log has not committed it yet. Nobody has asked for the next step of a plan.
         case committing(Proposal?, outcome: Topology)
         case flushing(Proposal, deadlineNs: UInt64)
+        /// Nothing else is decided meanwhile, so the members that are asked remain all members.
+        case finalizing(Proposal, Finalization)
     }
 
     /// The newest committed topology.
@@ -101,6 +103,7 @@ public struct TopologyAuthority: Sendable {
         let resend = needsResend ? resendAtNs : nil
         switch work {
         case .idle, .committing: return resend
+        case .finalizing(_, let finalization): return min(resend ?? .max, finalization.deadlineNs)
         case .preparing(_, _, _, _, let deadlineNs), .flushing(_, let deadlineNs),
             .consulting(_, _, _, let deadlineNs):
             return min(resend ?? .max, deadlineNs)
@@ -120,6 +123,10 @@ public struct TopologyAuthority: Sendable {
         case .progressed(let node, let told):
             if progress.updateValue(told, forKey: node) != told { mayMoveOn = true }
             noteConsulted(node)
+        case .announced(let node, let round, let build):
+            guard case .finalizing(let proposal, var finalization) = work else { break }
+            effects += finalization.note(build, of: node, round: round, now: now)
+            work = .finalizing(proposal, finalization)
         case .adopted(let node, let epoch):
             if epoch == topology.epoch { behind.removeAll { $0 == node } }
         case .committed(let newest): noteCommitted(newest, now: now, into: &effects)
@@ -227,7 +234,7 @@ public struct TopologyAuthority: Sendable {
         switch work {
         case .idle: break
         case .preparing(let proposal, _, _, _, _), .flushing(let proposal, _),
-            .consulting(let proposal, _, _, _):
+            .consulting(let proposal, _, _, _), .finalizing(let proposal, _):
             if proposal.id == id { return true }
         case .committing(let proposal, _): if proposal?.id == id { return true }
         }
@@ -237,6 +244,12 @@ public struct TopologyAuthority: Sendable {
     private mutating func start(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
+        if case .join = proposal.change,
+            let reason = topology.featureLevel.refusal(
+                ofNodeSupporting: .initial...proposal.id.joinerLevel)
+        {
+            return effects.append(.refuse(proposal.id, reason: reason))
+        }
         let isPlanned = holdsData || topology.isMoving || proposal.change.isAlwaysPlanned
         if isPlanned, topology.movesVnodes(by: proposal.change) {
             return consult(proposal, now: now, into: &effects)
@@ -248,6 +261,11 @@ public struct TopologyAuthority: Sendable {
                 answerUnchanged(proposal, now: now, into: &effects)
             } else if topology.movesVnodes(by: proposal.change) {
                 prepare(proposal, outcome: outcome, now: now, into: &effects)
+            } else if outcome.featureLevel > topology.featureLevel {
+                lastAttempt &+= 1
+                let rounds = Finalization(of: outcome, round: lastAttempt, timing: timing, now: now)
+                work = .finalizing(proposal, rounds)
+                effects += rounds.requests
             } else {
                 append(outcome, proposal, into: &effects)
             }
@@ -302,7 +320,7 @@ public struct TopologyAuthority: Sendable {
             return false
         }
         switch work {
-        case .idle, .consulting, .flushing: return true
+        case .idle, .consulting, .flushing, .finalizing: return true
         case .preparing(_, let current, _, _, _): return current != preparation
         case .committing: return false
         }
@@ -415,7 +433,7 @@ public struct TopologyAuthority: Sendable {
         case .idle: break
         case .preparing(let proposal, let preparation, _, _, _):
             refuse(proposal, preparation, reason: reason, isFinal: false, into: &effects)
-        case .consulting(let proposal, _, _, _):
+        case .consulting(let proposal, _, _, _), .finalizing(let proposal, _):
             effects.append(.refuse(proposal.id, reason: reason, isFinal: false))
         case .committing:
             // Members go on holding writes: the next leader may commit it.
@@ -436,7 +454,7 @@ public struct TopologyAuthority: Sendable {
 
     private var needsResend: Bool {
         switch work {
-        case .preparing, .consulting: return true
+        case .preparing, .consulting, .finalizing: return true
         case .idle, .committing, .flushing: return !behind.isEmpty
         }
     }
@@ -450,11 +468,19 @@ public struct TopologyAuthority: Sendable {
         if case .consulting(_, _, let waiting, _) = work {
             for node in waiting { effects.append(.inquire(node)) }
         }
+        if case .finalizing(_, let finalization) = work { effects += finalization.requests }
     }
 
     private mutating func finishIfDue(now: Now, into effects: inout [AuthorityEffect]) {
         switch work {
         case .idle, .committing: break
+        case .finalizing(let proposal, let finalization):
+            if finalization.isComplete {
+                append(finalization.outcome, proposal, into: &effects)
+            } else if let reason = finalization.failure(now: now) {
+                work = .idle
+                effects.append(.refuse(proposal.id, reason: reason))
+            }
         case .preparing(let proposal, let preparation, _, let waiting, let deadline):
             guard now.monotonicNs >= deadline else { break }
             let reason =
@@ -485,7 +511,7 @@ public struct TopologyAuthority: Sendable {
         }
     }
 
-    private static func list(_ nodes: [NodeNumber]) -> String {
+    static func list(_ nodes: [NodeNumber]) -> String {
         let numbers = nodes.map(\.description).joined(separator: ", ")
         return (nodes.count == 1 ? "node " : "nodes ") + numbers
     }

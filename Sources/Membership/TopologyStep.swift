@@ -88,6 +88,12 @@ public struct TopologyStep: Hashable, Sendable {
         sections = later.sections.filter { !unchanged.contains($0) }
     }
 
+    /// The level that a build must support to read this step.
+    public var requiredLevel: FeatureLevel {
+        for case .featureLevel(let level) in sections { return level }
+        return sections.isEmpty ? .initial : .topologySections
+    }
+
     private static func moves(from earlier: Topology, to later: Topology) -> Moves {
         Moves(
             changed: later.transfers.filter { earlier.transfer(of: $0.partition) != $0 },

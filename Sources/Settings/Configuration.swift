@@ -27,6 +27,8 @@ public struct Configuration: Sendable, Equatable {
     // Cluster.
     public internal(set) var join: [SocketAddress] = []
     public internal(set) var isFounding = false
+    /// Of a cluster that this node founds; nil for the highest level.
+    public internal(set) var featureLevel: Int?
     public internal(set) var recovery = RecoveryMode.off
     public internal(set) var restore = ""
     public internal(set) var zone = ""

@@ -70,6 +70,16 @@ extension Setting {
             3. Nodes that join take over the cluster's number; 'martletctl partitions' doubles it.
             """),
         Setting(
+            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...2)), default: "auto",
+            agreement: .founded,
+            "the feature level of a new cluster",
+            """
+            The feature level determines which formats a cluster uses. auto is the highest level
+            that this release supports. Use 1 if nodes of release 0.1.0 are to join the new cluster.
+            A cluster that is restored from a backup starts at no lower level than the backup's.
+            For an existing cluster, see `martletctl upgrade`.
+            """),
+        Setting(
             .cluster, "shards", \.shards, Automatic(Count(1...64)), default: "auto",
             "how many event loops serve requests",
             """

@@ -14,6 +14,9 @@ extension Cluster {
             topology.member(id: self[index].description.id) != nil
         else { return }
         var facts = self[index].disk.facts
+        // An older build refuses the directory, and the operator starts the newer one.
+        self[index].highestLevel = max(self[index].highestLevel, facts.directoryLevel)
+        self[index].servedLevel = topology.featureLevel
         let horizonMs = horizonMs(index, after: facts)
         facts.trustHorizonMs = horizonMs
         // What was put back, or copied, may lack votes and entries that it has confirmed.
@@ -67,6 +70,8 @@ extension Cluster {
                 boundMs: options.driftMsMax, now: machineNow(index),
                 rememberedNs: self[index].clockMarkNs),
             book: mail.book(index, topology))
+        self[index].process?.control.build = NodeBuild(
+            levels: .initial...self[index].highestLevel, directoryLevel: facts.directoryLevel)
         agreement.noteStart(of: index, facts.consensus)
         if facts.promise?.isOpen(at: topology) ?? false { governance.holdWrites(true, at: index) }
         governance.control(.ticked, at: index)
@@ -190,6 +195,7 @@ extension Cluster {
                 agreement.noteLoss(of: write)
             }
         }
+        if self[index].process?.raising != nil, random.oneIn(2) { governance.finishRaising(index) }
         self[index].process = nil
         self[index].fuse = nil
         self[index].stall = nil

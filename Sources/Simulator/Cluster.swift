@@ -122,6 +122,7 @@ final class Cluster {
         placement = topology.placement
         for index in 1...options.nodes {
             addNode()
+            self[index].highestLevel = options.builds?[index - 1] ?? .highest
             self[index].disk.facts.topology = topology
             self[index].disk.facts.consensus = RaftStored(
                 agreedOn: topology,

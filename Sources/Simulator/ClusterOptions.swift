@@ -1,5 +1,6 @@
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 
 /// What a simulated cluster is like.
 struct ClusterOptions {
@@ -46,6 +47,8 @@ struct ClusterOptions {
     var startsFormed = true
     var controlTickMs = ControlPlane.tickMs
     var control = ControlPlane.Settings()
+    /// The highest feature level of each node's first build; nil for a run without upgrades.
+    var builds: [FeatureLevel]?
     /// A mistake that every node's shards make.
     var bug = DeliberateBug.none
 

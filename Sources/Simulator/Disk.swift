@@ -62,6 +62,8 @@ struct Disk {
     /// What a node knows of itself. Always durable at once.
     struct Facts {
         var topology: Topology?
+        /// Builds below this level refuse the directory.
+        var directoryLevel = FeatureLevel.initial
         /// The stamp of the last flush that the topology has told of.
         var flushBegun: UInt64 = 0
         /// What the node holds writes for.
@@ -94,6 +96,7 @@ struct Disk {
     var wiped: Disk {
         var empty = Disk()
         empty.facts.topology = facts.topology
+        empty.facts.directoryLevel = facts.topology?.featureLevel ?? .initial
         return empty
     }
 

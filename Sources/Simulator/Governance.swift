@@ -44,6 +44,7 @@ struct Governance {
                 .persisted(node: index, life: cluster[index].life),
                 inNs: cluster.random.durationNs(
                     upToMs: cluster.weather.syncMs * cluster[index].diskSlowness))
+        case .raiseDirectory(let level): raiseDirectory(to: level, at: index)
         case .rollBack: rollBack(index)
         case .store(let topology):
             if topology.flushStamp > cluster[index].disk.facts.topology?.flushStamp ?? .max {
@@ -56,6 +57,7 @@ struct Governance {
             cluster.trace.note(.control, name, "adopt epoch \(topology.epoch)")
             cluster[index].process?.adopting = topology.epoch
             cluster[index].process?.book.update(topology)
+            adopt(level: topology.featureLevel, at: index)
             for shard in 0..<cluster.shardCount(index) {
                 cluster.post(.topologyAdopted(topology), to: index, shard: shard)
             }
@@ -115,8 +117,8 @@ struct Governance {
     }
 
     func persisted(_ index: Int) {
-        guard let write = cluster[index].process?.persisting else { return }
-        persist(write, index)
+        finishRaising(index)
+        if let write = cluster[index].process?.persisting { persist(write, index) }
         cluster[index].process?.persisting = nil
         cluster[index].process?.controlQueue.persisted()
         runControlEffects(index)
@@ -128,6 +130,7 @@ struct Governance {
         if write.appended.contains(where: { $0.payload.electorate?.voters == [number] }) {
             cluster[index].soleVoterNs = cluster.timeNs
         }
+        cluster.observer?(.persisted(node: index, write))
         let before = cluster[index].disk.facts.consensus
         cluster[index].disk.facts.consensus.apply(write)
         cluster.agreement.note(
@@ -205,7 +208,10 @@ struct Governance {
     /// - Parameter stranger: what a process says that was started in the place of a member, on
     ///   another disk: it has to be refused.
     func join(_ index: Int, at seed: Int, as stranger: MemberDescription? = nil) {
-        let id = cluster.drawProposalID()
+        var id = cluster.drawProposalID()
+        if cluster.options.builds != nil {
+            id = ProposalID(joiningUpTo: cluster[index].highestLevel, random: id.rawValue)
+        }
         let description = stranger ?? cluster[index].description
         cluster.observer?(.proposed(id, .join(description), mayBeMade: stranger == nil))
         let message = ControlMessage.joinRequest(id, description)
@@ -221,6 +227,10 @@ struct Governance {
         }
         do {
             let message = try ControlMessage(decoding: bytes)
+            if cluster.options.builds != nil {
+                cluster.observer?(.controlArrived(node: index, message))
+                guard understands(message, at: index) else { return }
+            }
             if case .clock(let message) = message {
                 return clock(
                     .received(message, from: cluster[from].number), at: index, on: connection)
@@ -249,6 +259,8 @@ struct Governance {
             case .accepted(let id, let topology):
                 cluster.observer?(.decided(id, isMade: true))
                 guard cluster[index].disk.facts.topology == nil else { return }
+                cluster.observer?(.controlArrived(node: index, .accepted(id, topology)))
+                cluster[index].disk.facts.directoryLevel = topology.featureLevel
                 cluster[index].disk.facts.topology = topology
                 cluster[index].disk.facts.consensus = .empty
                 cluster.start(index)

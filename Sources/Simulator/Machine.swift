@@ -12,6 +12,10 @@ final class Machine {
     /// Where it takes other nodes' connections. No two that run do so at one place.
     var listens: String
     var disk = Disk()
+    /// The highest feature level of the build that is installed.
+    var highestLevel = FeatureLevel.highest
+    /// The level of the topology by which its process accepts connections.
+    var servedLevel = FeatureLevel.initial
     /// How far its wall clock is ahead.
     var skewMs: Int64 = 0
     /// Where the common clock stood when its last process ended, while the machine runs on.
@@ -182,6 +186,8 @@ final class Process {
     var controlQueue = ControlQueue()
     /// The write of the log that is on its way to the disk.
     var persisting: RaftWrite?
+    /// The same for the directory's level.
+    var raising: FeatureLevel?
     /// The epoch that the shards are about to serve by, and to make durable what it drops.
     var adopting: UInt64?
     var inspections: [Preparation] = []

@@ -66,6 +66,7 @@ extension Mail {
             process.tries[found] = 0
             return seek(found, from: index, hops: hops + 1)
         }
+        guard cluster.governance.acceptEachOther(index, sought) else { return }
         process.tries[sought] = 0
         cluster.network.open(Network.Way(from: index, to: sought))
         let number = cluster[sought].number
@@ -78,6 +79,7 @@ extension Mail {
             // The handshake says so.
             hear(cluster.now(sought).monotonicNs, of: sought, at: index, shard)
         }
+        cluster.governance.noteHandshake(of: index, with: sought)
         cluster.governance.detect(.linkOpened(number), at: index)
         cluster.governance.clock(.linkOpened(number), at: index)
         tell(process.book.notices(for: number), to: sought, from: index)

@@ -1,3 +1,4 @@
+internal import MartletConsensus
 internal import MartletEngine
 internal import MartletHistories
 internal import MartletMembership
@@ -42,6 +43,11 @@ enum Observation {
     case decided(ProposalID, isMade: Bool)
     /// A node is going to serve by this topology.
     case followed(node: Int, Topology)
+    /// This write of the log has reached a node's disk.
+    case persisted(node: Int, RaftWrite)
+    case raisedDirectory(node: Int, FeatureLevel)
+    /// Only certain to be observed in runs with upgrades.
+    case controlArrived(node: Int, ControlMessage)
     /// A shard is about to drop all that it holds; it may have let all commands wait until now.
     case flushed(node: Int, shard: Int, stamp: UInt64, hasServed: Bool)
     /// An admin was told that a flush is made, and that some members have not dropped their data.

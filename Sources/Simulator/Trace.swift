@@ -144,6 +144,9 @@ struct Trace {
             case .topology(let topology): return "topology, epoch \(topology.epoch)"
             case .adopted(let epoch): return "adopted epoch \(epoch)"
             case .fetch: return "fetch"
+            case .levelRequest(let request): return "announce, at directory level \(request.level)"
+            case .announcement(_, let build):
+                return "levels \(build.levels), directory level \(build.directoryLevel)"
             case .inquiry: return "how far is moving?"
             case .progress(let progress):
                 return "settled in epoch \(progress.settledEpoch), verified \(progress.verified)"

@@ -1,13 +1,19 @@
 internal import MartletEssentials
-internal import MartletRecords
+public import MartletRecords
 
 /// The version of everything Martlet itself encodes in a database: keys, records, facts.
 ///
 ///     key "format-version" in `.meta` → version (4, big-endian)
 ///
+/// It equals the highest feature level that the node has committed to. Opening a directory never
+/// raises it, so the previous release can open the directory until the upgrade is finalized.
+///
 /// On disk. The record's place and shape never change, so that any build can say which it is.
-enum FormatVersion {
-    static let current: UInt32 = 1
+public enum FormatVersion {
+    /// The version of a new directory.
+    static let first: UInt32 = 1
+    /// The highest version that this build opens.
+    public static let current: UInt32 = 2
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.
@@ -24,12 +30,31 @@ enum FormatVersion {
             }
         case .absent, .notInMemory:
             var batch = WriteBatch()
-            var value: [UInt8] = []
-            value.appendBigEndian(current)
-            batch.put(key, value, in: .meta)
+            put(first, into: &batch)
             try engine.writeOrThrow(batch)
             try engine.sync()
         }
+    }
+
+    /// The version of an open database.
+    public static func read(_ engine: some StorageEngine) throws(StorageError) -> UInt32 {
+        guard case .found(let bytes) = try engine.read(key, from: .meta, mayBlock: true) else {
+            return first
+        }
+        return try decode(bytes)
+    }
+
+    /// Adds the change to `batch`, unless the database has this version or a higher one already.
+    public static func raise(
+        _ engine: some StorageEngine, to version: UInt32, in batch: inout WriteBatch
+    ) throws(StorageError) {
+        if try read(engine) < version { put(version, into: &batch) }
+    }
+
+    private static func put(_ version: UInt32, into batch: inout WriteBatch) {
+        var value: [UInt8] = []
+        value.appendBigEndian(version)
+        batch.put(key, value, in: .meta)
     }
 
     private static func decode(_ bytes: [UInt8]) throws(StorageError) -> UInt32 {

@@ -20,7 +20,7 @@ struct Command: Sendable {
     static let all: [Command] = [
         status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
-        backup, autoscale, balance, config, metrics, placement, version, help,
+        backup, upgrade, autoscale, balance, config, metrics, placement, version, help,
     ]
 
     var help: String { "Usage: martletctl [OPTION]... \(synopsis)\n\n\(details)\n" }
@@ -29,6 +29,7 @@ struct Command: Sendable {
     func onlyLooks(_ words: [String]) -> Bool {
         switch name {
         case "repair": words.first != "now"
+        case "upgrade": words.first == "status"
         case "status", "ring", "hints", "explain", "plan", "transfers", "metrics": true
         default: false
         }

@@ -219,6 +219,13 @@ final class FixedBackend: AdminBackend {
         return try keyspaces()
     }
 
+    func upgrade() throws(AdminError) -> UpgradeReport {
+        try check()
+        return UpgradeReport(level: .initial, highestLevel: .highest, members: [])
+    }
+
+    func finalizeUpgrade() throws(AdminError) -> UpgradeReport { try upgrade() }
+
     func metrics() throws(AdminError) -> [Metric] {
         try check()
         return [

@@ -33,7 +33,7 @@ import Testing
             ("/v1/status", "application/json"), ("/v1/ring", "application/json"),
             ("/v1/hints", "application/json"), ("/v1/repair", "application/json"),
             ("/v1/keyspaces", "application/json"), ("/v1/transfers", "application/json"),
-            ("/v1/backup", "application/json"),
+            ("/v1/backup", "application/json"), ("/v1/upgrade", "application/json"),
             ("/v1/explain?key=a", "application/json"), ("/v1/config", "application/json"),
             ("/v1/metrics", "application/json"),
         ] {

@@ -179,6 +179,8 @@ struct ClusterModel {
         case .release(let node, let preparation):
             send(.release(preparation), from: 1, to: index(of: node))
         case .inquire(let node): send(.inquiry, from: 1, to: index(of: node))
+        // The model proposes no finalization.
+        case .requestLevel: break
         case .distribute(let topology, let node):
             send(.topology(topology), from: 1, to: index(of: node))
         case .append(let topology):
@@ -255,6 +257,7 @@ extension AuthorityEffect {
         case .prepare(let node, let preparation): "prepare \(node) for epoch \(preparation.epoch)"
         case .release(let node, let preparation): "release \(node) of epoch \(preparation.epoch)"
         case .inquire(let node): "ask \(node) about its moves"
+        case .requestLevel(let node, let request): "ask \(node) for level \(request.level)"
         case .append(let topology): "append epoch \(topology.epoch)"
         case .distribute(let topology, let node): "distribute epoch \(topology.epoch) to \(node)"
         case .accept(let id, let topology): "accept \(id.rawValue) with epoch \(topology.epoch)"

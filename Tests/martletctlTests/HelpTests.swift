@@ -37,6 +37,7 @@ import Testing
                   remove [--plan] NODE...     The same as forget.
                   recover [--plan] NODE...    Go on after the loss of most voters.
                   backup DIRECTORY ...        Copy the data of all members, while they serve.
+                  upgrade status|finalize     Show each node's build, or finish a rolling upgrade.
                   autoscale THRESHOLD ...     Have nodes come and go with the load.
                   balance [--period SECONDS]  Bytes and requests of each member, and better weights.
                   config get|set|rewrite ...  Show or change settings of the node.

@@ -32,6 +32,8 @@ internal import MartletPlacement
 ///                          (varint each)
 ///     21 inquiry           as 22, of releases that split no partitions; read and not sent
 ///     22 inquiry           how far is moving partitions? Who answers can read all plans
+///     23 level request      varint round, u8 feature level
+///     24 announcement       varint round, build (NodeBuild.swift)
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -56,6 +58,9 @@ public enum ControlMessage: Sendable, Equatable {
     case progress(MoveProgress)
     /// Not for the control plane either: what members' clocks say.
     case clock(ClockMessage)
+    case levelRequest(LevelRequest)
+    /// The response to a `levelRequest`; with round 0 also sent when the directory was raised.
+    case announcement(round: UInt64, NodeBuild)
 
     private static let consensusKind: UInt8 = 13
     private static let clockKind: UInt8 = 18
@@ -101,6 +106,14 @@ public enum ControlMessage: Sendable, Equatable {
         case .clock(let message):
             bytes.append(Self.clockKind)
             message.encode(into: &bytes)
+        case .levelRequest(let request):
+            bytes.append(23)
+            bytes.appendVarint(request.round)
+            bytes.append(request.level.rawValue)
+        case .announcement(let round, let build):
+            bytes.append(24)
+            bytes.appendVarint(round)
+            build.encode(into: &bytes)
         case .inquiry: bytes.append(22)
         case .progress(let progress):
             bytes.append(20)
@@ -180,6 +193,13 @@ public enum ControlMessage: Sendable, Equatable {
         case 17:
             let id = ProposalID(rawValue: try reader.readVarint())
             self = .surveyed(id, try LogSurvey(from: &reader))
+        case 23:
+            let round = try reader.readVarint()
+            let level = FeatureLevel(rawValue: try reader.readByte())
+            self = .levelRequest(LevelRequest(round: round, level: level))
+        case 24:
+            let round = try reader.readVarint()
+            self = .announcement(round: round, try NodeBuild(from: &reader))
         case 19, 21, 22: self = .inquiry
         case 20:
             var progress = MoveProgress(settledEpoch: try reader.readVarint())

@@ -27,19 +27,18 @@ extension Topology {
         return bytes
     }
 
-    /// Reads what a leader has written, after what was agreed on before. What cannot be read comes
-    /// from a later release: going on without it would be going on with another history.
+    /// Reads what a leader has written, after what was agreed on before. It throws for what a later
+    /// release has written.
     ///
     /// Returns nil for a step from a topology that is not `earlier`: no leader makes one.
-    static func agreed(_ bytes: [UInt8], after earlier: Topology? = nil) -> Topology? {
+    static func agreed(
+        _ bytes: [UInt8], after earlier: Topology? = nil
+    ) throws(DecodingError) -> Topology? {
         guard !bytes.isEmpty else { return nil }
         var reader = ByteReader(bytes)
-        do {
-            guard TopologyStep.isStep(bytes) else { return try Topology(from: &reader) }
-            return earlier?.taking(try TopologyStep(from: &reader))
-        } catch {
-            fatalError("the cluster agreed on a topology that this release cannot read: \(error)")
-        }
+        guard TopologyStep.isStep(bytes) else { return try Topology(from: &reader) }
+        let step = try TopologyStep(from: &reader)
+        return earlier?.taking(step)
     }
 }
 
@@ -92,13 +91,13 @@ extension ControlPlane {
     mutating func agree(_ event: Raft.Event, now: Now, into effects: inout [Effect]) {
         var produced: [Raft.Effect] = []
         raft.apply(event, now: now, into: &produced)
-        for effect in produced {
+        for effect in produced where !isHalted {
             switch effect {
-            case .store(let write): effects.append(.persist(write))
-            case .send(let node, let message): effects.append(.send(node, .consensus(message)))
+            case .store(let write): persist(write, into: &effects)
+            case .send(let node, let message):
+                if canRead(message, at: node) { effects.append(.send(node, .consensus(message))) }
             case .apply(let entry): noteAgreed(entry, now: now, into: &effects)
-            case .restore(let snapshot):
-                noteAgreed(Topology.agreed(snapshot.state), now: now, into: &effects)
+            case .restore(let snapshot): noteAgreed(snapshot.state, now: now, into: &effects)
             case .lead(let term):
                 effects.append(.observed(.led(term: term)))
                 startDeciding(term, now: now, into: &effects)
@@ -113,7 +112,7 @@ extension ControlPlane {
                 }
             }
         }
-        guard raft.wantsCompaction, let agreed else { return }
+        guard !isHalted, raft.wantsCompaction, let agreed else { return }
         produced = []
         raft.apply(.compacted(state: agreed.encoded), now: now, into: &produced)
         for effect in produced {
@@ -134,11 +133,6 @@ extension ControlPlane {
             case .member, .unknown: false
             }
         }
-    }
-
-    /// Where a log begins that was read from a disk.
-    static func agreed(in stored: RaftStored) -> Topology? {
-        Topology.agreed(stored.snapshot.state)
     }
 
     /// A voter that is a member no more votes no more from the same entry on: else the others could
@@ -189,12 +183,18 @@ extension ControlPlane {
                 .applied(
                     index: entry.index, term: entry.term, digest: xxh3(entry.encodeRecord()))))
         guard let bytes = entry.payload.command else { return }
-        noteAgreed(Topology.agreed(bytes, after: agreed), now: now, into: &effects)
+        noteAgreed(bytes, now: now, into: &effects)
     }
 
-    private mutating func noteAgreed(_ topology: Topology?, now: Now, into effects: inout [Effect])
-    {
-        guard let topology else { return }
+    /// - Parameter bytes: a command or a snapshot.
+    private mutating func noteAgreed(_ bytes: [UInt8], now: Now, into effects: inout [Effect]) {
+        let topology: Topology
+        do {
+            guard let next = try Topology.agreed(bytes, after: agreed) else { return }
+            topology = next
+        } catch {
+            return halt(error, into: &effects)
+        }
         agreed = topology
         tell(.received(topology), now: now, into: &effects)
         decide(.committed(topology), now: now, into: &effects)
@@ -247,6 +247,9 @@ extension ControlPlane {
     ) {
         // Who hears no answer asks again.
         guard !proposals.contains(where: { $0.id == id }) else { return }
+        if case .own = proposer, let reason = levelRefusal(of: change) {
+            return effects.append(.refused(id, reason: reason))
+        }
         guard proposals.count < TopologyAuthority.proposalsMax else {
             let refusal = ControlMessage.refused(
                 id, reason: "too many changes of the topology are waiting: try again later",

@@ -55,6 +55,9 @@ extension ControlPlane {
             return effects.append(.refused(id, reason: reason))
         }
         guard let own = survey(without: lost, now: now) else { return }
+        guard own.obstacle.isEmpty else {
+            return effects.append(.refused(id, reason: own.obstacle))
+        }
         let others = own.topology.activeMembers.map(\.number).filter {
             $0 != raft.node && !lost.contains($0)
         }
@@ -92,13 +95,18 @@ extension ControlPlane {
     private func survey(without lost: [NodeNumber], now: Now) -> LogSurvey? {
         guard let served = member.topology else { return nil }
         let state = raft.newestState
-        let logged = state.commands.reduce(Topology.agreed(state.snapshot)) {
-            Topology.agreed($1, after: $0) ?? $0
+        var obstacle = obstacleAnywhere(without: lost, now: now)
+        var logged: Topology?
+        do {
+            for bytes in [state.snapshot] + state.commands {
+                logged = try Topology.agreed(bytes, after: logged) ?? logged
+            }
+        } catch {
+            obstacle = "node \(raft.node) cannot read its topology log: \(error.reason)"
         }
         let newest = logged.map { $0.epoch > served.epoch ? $0 : served } ?? served
         return LogSurvey(
-            obstacle: obstacleAnywhere(without: lost, now: now) ?? "", term: raft.term,
-            last: raft.last, topology: newest)
+            obstacle: obstacle ?? "", term: raft.term, last: raft.last, topology: newest)
     }
 
     /// Answers the survivor that has begun.
@@ -180,7 +188,7 @@ extension ControlPlane {
                 state: topology.encoded))
         agreed = topology
         authority = nil
-        effects.append(.persist(write))
+        persist(write, into: &effects)
         tell(.received(topology), now: now, into: &effects)
         effects.append(.accepted(recovery.id))
         agree(.ticked, now: now, into: &effects)
@@ -200,11 +208,11 @@ extension ControlPlane {
         // It may know that in truth this node is the one.
         case .topology: return false
         // What answers is not answered: two nodes would go on for ever.
-        case .adopted, .prepared, .accepted, .refused, .surveyed, .progress:
+        case .adopted, .prepared, .accepted, .refused, .surveyed, .progress, .announcement:
             guard raft.bug == .answersAnswers else { break }
             effects.append(.send(node, .topology(topology)))
         case .joinRequest, .propose, .prepare, .release, .fetch, .detector, .consensus,
-            .addresses, .survey, .clock, .inquiry:
+            .addresses, .survey, .clock, .inquiry, .levelRequest:
             effects.append(.send(node, .topology(topology)))
         }
         return true

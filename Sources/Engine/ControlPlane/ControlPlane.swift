@@ -9,11 +9,11 @@ public import MartletMembership
 /// serves by, and, as long as this node leads, a `TopologyAuthority` that decides what is appended.
 /// Messages between them on one node take the short way.
 ///
-/// Ordering contract: effects are carried out in order, and those after a `persist` only once it is
-/// durable. Those that wait for the topology (`waitsForTopology`) wait for each other besides:
-/// after a `rollBack`, `store` or `promise` until it is durable, after an `adopt` until every shard
-/// serves by it. The others pass them, so that a leader is heard while its shards drop what was
-/// flushed.
+/// Ordering contract: effects are carried out in order, and those after a `persist` or a
+/// `raiseDirectory` only once it is durable. Those that wait for the topology (`waitsForTopology`)
+/// wait for each other besides: after a `rollBack`, `store` or `promise` until it is durable, after
+/// an `adopt` until every shard serves by it. The others pass them, so that a leader is heard while
+/// its shards drop what was flushed.
 ///
 /// Confined to the node's control loop.
 public struct ControlPlane: Sendable {
@@ -27,6 +27,8 @@ public struct ControlPlane: Sendable {
         case received(ControlMessage, from: NodeNumber)
         /// From a node that is no member yet, or does not know which one it is: that one fetches.
         case joinRequested(ControlMessage, link: LinkID)
+        /// This node has connected to a member, whose handshake named these feature levels.
+        case connected(to: NodeNumber, levels: ClosedRange<FeatureLevel>)
         /// A frame from this peer carried this epoch.
         case heard(epoch: UInt64, from: NodeNumber)
         /// An admin, or this node itself, wants a change.
@@ -50,6 +52,8 @@ public struct ControlPlane: Sendable {
         case answer(LinkID, ControlMessage)
         /// What the node has agreed to with the others: durably, before the effects that follow.
         case persist(RaftWrite)
+        /// Make builds below this level refuse the directory, durably, before the next effects.
+        case raiseDirectory(FeatureLevel)
         /// The directory is an earlier state of this node: store `Rollback.gaps` durably and tell
         /// every shard, before the effects that follow.
         case rollBack
@@ -76,7 +80,7 @@ public struct ControlPlane: Sendable {
         /// Whether it has to wait for a topology that is being stored or adopted.
         public var waitsForTopology: Bool {
             switch self {
-            case .persist, .send(_, .consensus), .observed, .gather: false
+            case .persist, .raiseDirectory, .send(_, .consensus), .observed, .gather: false
             case .send, .answer, .rollBack, .store, .adopt, .holdWrites, .promise, .inspect,
                 .accepted, .refused, .report, .diverged:
                 true
@@ -108,6 +112,14 @@ public struct ControlPlane: Sendable {
     public var settleNs: UInt64? = 0 {
         didSet { authority?.settleNs = settleNs }
     }
+    /// What this node announces. To be set before the first event.
+    public var build = NodeBuild()
+    /// What the other members run, as last heard. Looked up and never iterated.
+    var builds: [NodeNumber: NodeBuild] = [:]
+    /// Whether the log has turned out to be unreadable. No further event is handled then.
+    var isHalted = false
+    /// Why the stored snapshot cannot be read; reported at the first event.
+    private var snapshotError: DecodingError?
     /// Changes that somebody wants and that are not decided.
     var proposals: [Proposal] = []
     package var hasProposals: Bool { !proposals.isEmpty }
@@ -174,13 +186,21 @@ public struct ControlPlane: Sendable {
         settleNs = settings.settleNs
         member.answersAlways = settings.bug == .answersAnswers
         raft.dismissDoubt()
-        agreed = Self.agreed(in: consensus)
+        do {
+            agreed = try Topology.agreed(consensus.snapshot.state)
+        } catch {
+            snapshotError = error
+        }
     }
 
     public var topology: Topology? { member.topology }
 
     public mutating func apply(_ event: Event, now: Now, into effects: inout [Effect]) {
+        guard !isHalted else { return }
+        if let snapshotError { return halt(snapshotError, into: &effects) }
         switch event {
+        case .connected(let node, let levels):
+            noteConnection(to: node, levels: levels, into: &effects)
         case .received(let message, let node):
             receive(message, from: node, now: now, into: &effects)
         case .joinRequested(.fetch, let link):
@@ -249,6 +269,10 @@ public struct ControlPlane: Sendable {
         case .adopted(let epoch):
             decide(.adopted(by: node, epoch: epoch), now: now, into: &effects)
         case .fetch: tell(.requested(by: node), now: now, into: &effects)
+        case .levelRequest(let request): answer(request, of: node, now: now, into: &effects)
+        case .announcement(let round, let build):
+            builds[node] = build
+            decide(.announced(by: node, round: round, build), now: now, into: &effects)
         case .inquiry: effects.append(.gather(for: node))
         case .progress(let progress):
             decide(.progressed(by: node, progress), now: now, into: &effects)
@@ -268,6 +292,7 @@ public struct ControlPlane: Sendable {
             case .adopt(let topology):
                 departed += members.filter { topology.member($0.number) == nil }.map(\.id)
                 departed = departed.suffix(Self.departedMax)
+                raiseDirectory(to: topology.featureLevel, into: &effects)
                 effects.append(.store(topology))
                 effects.append(.adopt(topology))
             case .acknowledge(let epoch): acknowledge(epoch, into: &effects)
@@ -320,6 +345,10 @@ public struct ControlPlane: Sendable {
                 effects.append(.send(node, .release(preparation)))
             case .inquire(let node) where node == own: effects.append(.gather(for: node))
             case .inquire(let node): effects.append(.send(node, .inquiry))
+            case .requestLevel(let node, let request) where node == own:
+                answer(request, of: node, now: now, into: &effects)
+            case .requestLevel(let node, let request):
+                effects.append(.send(node, .levelRequest(request)))
             case .append(let topology): append(topology, now: now, into: &effects)
             case .distribute(let topology, let node):
                 effects.append(.send(node, .topology(topology)))
@@ -354,7 +383,7 @@ public struct ControlPlane: Sendable {
             case .refused(let id, let reason, _): effects.append(.refused(id, reason: reason))
             case .joinRequest, .propose, .prepare, .prepared, .release, .topology, .adopted,
                 .fetch, .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry,
-                .progress:
+                .progress, .levelRequest, .announcement:
                 break
             }
         }

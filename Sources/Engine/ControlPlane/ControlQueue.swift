@@ -30,7 +30,7 @@ public struct ControlQueue: Sendable {
                 switch effect {
                 case .rollBack, .store, .promise, .adopt: isFollowing = true
                 case .send, .answer, .persist, .holdWrites, .inspect, .gather, .accepted,
-                    .refused, .report, .diverged, .observed:
+                    .raiseDirectory, .refused, .report, .diverged, .observed:
                     break
                 }
                 return effect
@@ -41,11 +41,12 @@ public struct ControlQueue: Sendable {
                 continue
             }
             if case .persist = effect { isPersisting = true }
+            if case .raiseDirectory = effect { isPersisting = true }
             return effect
         }
     }
 
-    /// What was agreed on is durable.
+    /// What was agreed on, or the directory's level, is durable.
     public mutating func persisted() { isPersisting = false }
 
     /// The topology or the promise is stored, or every shard serves by the topology.

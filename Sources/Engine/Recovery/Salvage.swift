@@ -40,7 +40,7 @@ public enum Salvage {
         guard let own else { return found }
         switch key {
         case NodeFactKey.epochCeiling, NodeFactKey.trustHorizon, NodeFactKey.life,
-            NodeFactKey.uncleanStarts, NodeFactKey.flushBegun:
+            NodeFactKey.uncleanStarts, NodeFactKey.flushBegun, NodeFactKey.formatVersion:
             return own.lexicographicallyPrecedes(found) ? found : own
         case NodeFactKey.topology: return later(own, found, Topology.init(from:)) { $0.epoch }
         case NodeFactKey.raftBallot: return later(own, found, Ballot.init(from:)) { $0.term }

@@ -46,6 +46,7 @@ protocol ControlServices: AnyObject, Sendable {
     var log: Log { get }
     var storage: any StorageEngine { get }
     var nodeID: UniqueID { get }
+    var directoryLevelAtStart: FeatureLevel { get }
     var addresses: PeerAddresses { get }
     var reachability: Reachability { get }
     var clock: SharedClock { get }

@@ -1,3 +1,4 @@
+internal import MartletBuild
 internal import MartletConsensus
 internal import MartletEngine
 internal import MartletEssentials
@@ -62,6 +63,13 @@ final class ControlShell {
         clock = ClockShell(host, services, topology)
         plane.driftMsMax = UInt64(host.configuration.clockDriftMsMax)
         plane.settleNs = host.configuration.settleNs
+        plane.build = NodeBuild(
+            commit: Build.commit, directoryLevel: services.directoryLevelAtStart)
+        if topology.featureLevel < .highest {
+            services.log.info(
+                "the upgrade is not finalized: see 'martletctl upgrade status'",
+                ["feature_level": .integer(Int(topology.featureLevel.rawValue))])
+        }
         let timer = Timer(loop: host.loop) { [unowned self] in tick() }
         timer.set(afterMs: ControlPlane.tickMs, repeatingEveryMs: ControlPlane.tickMs)
         self.timer = timer
@@ -73,6 +81,8 @@ final class ControlShell {
     }
 
     var consensus: ConsensusStatus { plane.consensusStatus(now: host.loop.now) }
+
+    func build(of node: NodeNumber) -> NodeBuild? { plane.build(of: node) }
 
     /// Proposes a change; `done` gets nil when it is made, or the reason why not.
     func propose(_ change: TopologyChange, done: @escaping (String?) -> Void) {
@@ -103,7 +113,8 @@ final class ControlShell {
     }
 
     /// This node has a connection to the member.
-    func linkOpened(to node: NodeNumber) {
+    func linkOpened(to node: NodeNumber, levels: ClosedRange<FeatureLevel>) {
+        apply(.connected(to: node, levels: levels))
         send(ControlMessage.addresses(services.addresses.notices(for: node)).encoded(), to: node)
         detector.apply(.linkOpened(node))
         clock.apply(.linkOpened(node))
@@ -135,9 +146,13 @@ final class ControlShell {
     }
 
     func receive(_ bytes: [UInt8], from node: NodeNumber?, link: LinkID) {
-        guard let message = try? ControlMessage(decoding: bytes) else {
-            services.log.warn("a control message cannot be decoded", [:])
-            return
+        let message: ControlMessage
+        do {
+            message = try ControlMessage(decoding: bytes)
+        } catch {
+            return services.log.warn(
+                "a control message cannot be decoded",
+                ["node": .integer(Int(node?.rawValue ?? 0)), "reason": .text(error.reason)])
         }
         // Probes count: a node that moved may have nothing else to say, as when it does not yet
         // know who decides.
@@ -216,6 +231,7 @@ final class ControlShell {
         case .answer(let link, let message):
             services.answer(link, control: message.encoded())
         case .persist(let write): store(write)
+        case .raiseDirectory(let level): raiseDirectory(to: level)
         case .rollBack: rollBack()
         case .store(let topology): store(topology)
         case .adopt(let topology): adopt(topology)
@@ -273,6 +289,19 @@ final class ControlShell {
         let facts = facts
         store("the topology", { () throws(StorageError) in try facts.store(topology) }) {
             $0.queue.followed()
+            $0.carryOut()
+        }
+    }
+
+    private func raiseDirectory(to level: FeatureLevel) {
+        let facts = facts
+        store(
+            "the format version", { () throws(StorageError) in try facts.raiseDirectory(to: level) }
+        ) {
+            $0.services.log.info(
+                "the data directory is upgraded: earlier releases can no longer open it",
+                ["feature_level": .integer(Int(level.rawValue))])
+            $0.queue.persisted()
             $0.carryOut()
         }
     }
@@ -389,6 +418,11 @@ final class ControlShell {
         if topology.partitioning != before.partitioning {
             services.log.info(
                 "partitions are split", ["partitions": .integer(topology.partitioning.count)])
+        }
+        if topology.featureLevel > before.featureLevel {
+            services.log.info(
+                "the upgrade is finalized",
+                ["feature_level": .integer(Int(topology.featureLevel.rawValue))])
         }
         if topology.n != before.n {
             services.log.info("keys get another number of replicas", ["n": .integer(topology.n)])

@@ -38,10 +38,27 @@ struct NodeFacts: Sendable {
     func store(_ topology: Topology) throws(StorageError) {
         var batch = WriteBatch()
         try noteFlush(of: topology, into: &batch)
+        try raise(to: topology.featureLevel, in: &batch)
         var bytes: [UInt8] = []
         topology.encode(into: &bytes)
         batch.put(NodeFactKey.topology, bytes, in: .meta)
         try write(batch)
+    }
+
+    /// The level that a build must support to open this directory.
+    func directoryLevel() throws(StorageError) -> FeatureLevel {
+        FeatureLevel(rawValue: UInt8(clamping: try FormatVersion.read(storage)))
+    }
+
+    /// Durable when this returns.
+    func raiseDirectory(to level: FeatureLevel) throws(StorageError) {
+        var batch = WriteBatch()
+        try raise(to: level, in: &batch)
+        if !batch.isEmpty { try write(batch) }
+    }
+
+    private func raise(to level: FeatureLevel, in batch: inout WriteBatch) throws(StorageError) {
+        try FormatVersion.raise(storage, to: UInt32(level.rawValue), in: &batch)
     }
 
     /// See `ControlPlane.Effect.promise`.
@@ -73,6 +90,7 @@ struct NodeFacts: Sendable {
     func store(restored topology: Topology) throws(StorageError) {
         var bytes: [UInt8] = []
         topology.encode(into: &bytes)
+        try raiseDirectory(to: topology.featureLevel)
         try put(NodeFactKey.restored, bytes)
     }
 
@@ -126,6 +144,7 @@ struct NodeFacts: Sendable {
         var bytes: [UInt8] = []
         topology.encode(into: &bytes)
         batch.put(NodeFactKey.topology, bytes, in: .meta)
+        try raise(to: topology.featureLevel, in: &batch)
         batch.put(NodeFactKey.raftBallot, consensus.ballot.encode(), in: .meta)
         batch.put(NodeFactKey.raftSnapshot, consensus.snapshot.encode(), in: .meta)
         try write(batch)
@@ -284,6 +303,9 @@ struct NodeFacts: Sendable {
 
     static func undecodable(_ key: [UInt8], _ error: DecodingError) -> StorageError {
         let name = String(decoding: key.prefix { $0 >= 0x20 && $0 < 0x7F }, as: UTF8.self)
-        return .corrupt(reason: "the record '\(name)' cannot be decoded: \(error)")
+        let reason = "the record '\(name)' cannot be decoded: \(error.reason)"
+        guard case .unknownVersion = error else { return .corrupt(reason: reason) }
+        return .corrupt(
+            reason: reason + "; if a newer release wrote it, start that release instead")
     }
 }

@@ -113,7 +113,9 @@ extension Shard: PeerHost {
 
     func isLinked(to node: NodeNumber) -> Bool { peers.isReady(node) }
 
-    func controlLinkOpened(to node: NodeNumber) { control?.linkOpened(to: node) }
+    func controlLinkOpened(to node: NodeNumber, levels: ClosedRange<FeatureLevel>) {
+        control?.linkOpened(to: node, levels: levels)
+    }
 
     func linkClosed(to node: NodeNumber) {
         apply(.linkClosed(node))

@@ -123,6 +123,7 @@ extension Node {
                 "cluster": .describing(topology.clusterID), "n": .integer(topology.n),
                 "partitions": .integer(topology.partitioning.count),
                 "members": .integer(topology.members.count),
+                "feature_level": .integer(Int(topology.featureLevel.rawValue)),
             ])
         return (topology, consensus)
     }
@@ -134,6 +135,7 @@ extension Node {
         var random = SeededRandom.fromSystem()
         let clusterID = UniqueID(using: &random)
         let (n, partitions) = (configuration.n, configuration.partitions)
+        let level = configuration.featureLevel.map { FeatureLevel(rawValue: UInt8($0)) } ?? .highest
         let before: Topology?
         do throws(StorageError) {
             before = try facts.restoredTopology()
@@ -141,13 +143,16 @@ extension Node {
             throw StartFailure(error.description)
         }
         guard let before else {
-            return .founded(by: description, clusterID: clusterID, n: n, partitions: partitions)
+            return .founded(
+                by: description, clusterID: clusterID, n: n, partitions: partitions,
+                featureLevel: level)
         }
         if let defect = before.keyspaces.defect(n: n) {
             throw StartFailure("the backup does not go with 'n' = \(n): \(defect)")
         }
         return .founded(
-            by: description, clusterID: clusterID, n: n, partitions: partitions, after: before)
+            by: description, clusterID: clusterID, n: n, partitions: partitions,
+            featureLevel: level, after: before)
     }
 
     /// A directory of the first release has no log: the member that decided alone goes on alone,

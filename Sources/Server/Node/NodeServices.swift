@@ -41,6 +41,7 @@ final class NodeServices: Sendable {
     let gaps = Atomic<Int>(0)
     /// Starts of this data directory after a run that had not ended in order.
     let uncleanStarts: UInt64
+    let directoryLevelAtStart: FeatureLevel
     /// Ends the process with one line: an operating error that nobody can go on after.
     let fail: @Sendable (String) -> Never
     /// Asks the whole node to stop in order.
@@ -69,6 +70,8 @@ final class NodeServices: Sendable {
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
+        // Joining or founding has raised the directory since `past` was read.
+        directoryLevelAtStart = max(past.directoryLevel, topology.featureLevel)
         lives = PeerLives(
             life: past.life, previousLife: past.previousLife, pastLives: past.pastLives,
             meetings: past.meetings)

@@ -12,6 +12,7 @@ struct Past {
     /// What the node has agreed to with the others; nil in a new directory, and in one of the first
     /// release.
     let consensus: RaftStored?
+    let directoryLevel: FeatureLevel
     let wasUnclean: Bool
     /// Whether the directory may be an earlier state of this node: a copy, or one that was put
     /// back.
@@ -37,6 +38,7 @@ struct Past {
         var random = SeededRandom.fromSystem()
         nodeID = try facts.nodeID(using: &random)
         topology = try facts.topology()
+        directoryLevel = try facts.directoryLevel()
         foreignCluster = try facts.foreignCluster()
         var consensus = try facts.consensus()
         let lastRun: ShutdownMarker.LastRun

@@ -40,7 +40,7 @@ final class JoinClient: StreamHandler {
     private let wish: Wish
     private let description: MemberDescription
     private let secret: [UInt8]
-    private let nonce = Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize)
+    private let nonce = PeerLevels.nonce()
     private let proposal: ProposalID
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
     private var isProven = false
@@ -57,7 +57,7 @@ final class JoinClient: StreamHandler {
         self.secret = secret
         self.done = done
         var random = SeededRandom.fromSystem()
-        proposal = ProposalID(rawValue: random.next() >> 1)
+        proposal = ProposalID(joiningUpTo: .highest, random: random.next())
     }
 
     /// Asks the node at `address` and waits for its answer.
@@ -191,15 +191,24 @@ final class JoinClient: StreamHandler {
 
     private func receiveFrame(_ payload: [UInt8]) {
         guard var messages = try? PeerPayloadReader(payload),
-            let first = try? messages.next(), case .control(let bytes) = first,
-            let message = try? ControlMessage(decoding: bytes)
+            let first = try? messages.next(), case .control(let bytes) = first
         else { return finish(.failed("its answer cannot be decoded")) }
+        let message: ControlMessage
+        do {
+            message = try ControlMessage(decoding: bytes)
+        } catch {
+            return finish(
+                .failed(
+                    "its response cannot be decoded (\(error.reason)): start this node with the "
+                        + "release that the members run"))
+        }
         switch message {
         case .accepted(_, let topology), .topology(let topology): finish(.told(topology))
         case .refused(_, let reason, let isFinal):
             finish(isFinal ? .refused(reason) : .failed(reason))
         case .joinRequest, .propose, .prepare, .prepared, .release, .adopted, .fetch,
-            .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress:
+            .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress,
+            .levelRequest, .announcement:
             finish(.failed("its answer makes no sense"))
         }
     }

@@ -34,6 +34,8 @@ final class PeerConnection: StreamHandler {
     private var stream: TCPStream?
     /// Which run of which member the other side is.
     private var run: (id: UniqueID, life: UInt64)?
+    /// The feature levels that the other side supports.
+    private var levels = FeatureLevel.supported
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
     /// Since the connection was opened, as long as it is no member's.
     private var seconds = 0
@@ -155,7 +157,16 @@ final class PeerConnection: StreamHandler {
             }
             hello = decoded
         } catch {
-            return drop("not a hello: \(error)")
+            guard case .unknownVersion(let version) = error else {
+                return drop("not a hello: \(error)")
+            }
+            return reject(PeerHandshake.refusal(ofVersion: version), stream)
+        }
+        levels = PeerLevels.named(in: hello.nonce)
+        if hello.purpose == .join || hello.clusterID == host.topology.clusterID,
+            let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels)
+        {
+            return reject(reason, stream)
         }
         if hello.purpose == .member, hello.clusterID == host.topology.clusterID {
             if let member = host.topology.member(hello.number), member.id != hello.nodeID {
@@ -180,7 +191,7 @@ final class PeerConnection: StreamHandler {
             // While this node only listens, whoever joins is to ask again.
             return services.founding.isGivenUp ? reject(reason, stream) : drop(reason)
         }
-        let nonce = Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize)
+        let nonce = PeerLevels.nonce()
         let own = services.nodeID
         func code(_ role: PeerHandshake.Role) -> [UInt8] {
             prove(
@@ -238,6 +249,9 @@ final class PeerConnection: StreamHandler {
     /// topology that says so, and of nothing else.
     func castOutIfGone() {
         guard case .member(let node) = state else { return }
+        if let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels) {
+            return drop(reason)
+        }
         switch host.topology.standing(of: node) {
         case .member, .unknown: return
         case .lost, .removed: state = .outcast

@@ -15,7 +15,7 @@ protocol PeerHost: AnyObject {
 
     /// This loop's connection to `node` for requests, or for control, is there.
     func linkOpened(to node: NodeNumber)
-    func controlLinkOpened(to node: NodeNumber)
+    func controlLinkOpened(to node: NodeNumber, levels: ClosedRange<FeatureLevel>)
     /// Whether this loop's connection to `node` for requests is open.
     func isLinked(to node: NodeNumber) -> Bool
     /// Nobody answers any more what this shard has asked the node.

@@ -54,6 +54,8 @@ final class PeerLink: StreamHandler {
     private var hello: PeerHandshake.Hello?
     /// The run of the other side that this is connected to.
     private var life: UInt64 = 0
+    /// The feature levels that this run supports.
+    private var levels = FeatureLevel.supported
     private var pauseMs = PeerLink.pauseMsMin
     private var timer: Timer?
     /// Tries since the link was ready last.
@@ -122,6 +124,11 @@ final class PeerLink: StreamHandler {
         if place != newAddress { stream?.close() }
     }
 
+    /// To be called when the topology has changed.
+    func closeIfUnsupported(_ level: FeatureLevel) {
+        if isReady, let reason = level.refusal(ofNodeSupporting: levels) { drop(reason) }
+    }
+
     /// Something was learnt about where the other side is.
     func look() {
         guard !isReady else { return }
@@ -179,7 +186,7 @@ final class PeerLink: StreamHandler {
         let hello = PeerHandshake.Hello(
             purpose: .member, clusterID: host.topology.clusterID, nodeID: services.nodeID,
             number: host.number,
-            nonce: Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize),
+            nonce: PeerLevels.nonce(),
             life: own.life, previousLife: own.previousLife,
             listedID: place == host.topology.member(node)?.peerAddress
                 ? nodeID : UniqueID(high: 0, low: 0))
@@ -261,6 +268,10 @@ final class PeerLink: StreamHandler {
             let isOther = welcome.nodeID != nodeID || welcome.number != node
             if isOther, host.topology.member(id: welcome.nodeID) != nil {
                 return leave(to: welcome.nodeID)
+            }
+            levels = PeerLevels.named(in: welcome.nonce)
+            if !isOther, let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels) {
+                return drop(reason)
             }
             let isAdmitted = isOther || services.admit(nodeID, life: welcome.life)
             life = welcome.life
@@ -346,7 +357,7 @@ final class PeerLink: StreamHandler {
             services.addresses.met(node, at: place, isConnected: true)
             // The links of requests do not search.
             if place != address { services.look(for: node) }
-            host.controlLinkOpened(to: node)
+            host.controlLinkOpened(to: node, levels: levels)
         }
     }
 

@@ -43,6 +43,7 @@ final class PeerTable {
             while links.count <= index { links.append(nil) }
             if let link = links[index] {
                 link.update(address: member.peerAddress)
+                link.closeIfUnsupported(topology.featureLevel)
             } else {
                 links[index] = PeerLink(
                     node: member.number, nodeID: member.id, address: member.peerAddress,

@@ -96,6 +96,8 @@ final class StartingNode: AdminBackend {
     func backup() throws(AdminError) -> BackupReport { throw refusal }
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport { throw refusal }
     func stopBackup() throws(AdminError) -> BackupReport { throw refusal }
+    func upgrade() throws(AdminError) -> UpgradeReport { throw refusal }
+    func finalizeUpgrade() throws(AdminError) -> UpgradeReport { throw refusal }
     func explain(key: [UInt8]) throws(AdminError) -> KeyReport { throw refusal }
     func metrics() throws(AdminError) -> [Metric] { throw refusal }
 

@@ -24,6 +24,8 @@ extension InfoReport {
             ("node_number", "\(shard.number)"),
             ("cluster_id", topology.clusterID.description),
             ("epoch", "\(topology.epoch)"),
+            ("feature_level", "\(topology.featureLevel)"),
+            ("feature_level_supported", "\(FeatureLevel.highest)"),
             ("members", "\(topology.members.count)"),
             ("members_connected", "\(total.peersConnected)"),
             ("partitions", "\(topology.partitioning.count)"),

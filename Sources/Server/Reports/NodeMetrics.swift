@@ -47,6 +47,13 @@ struct NodeMetrics {
                 "Always 1; the labels give the version and the commit.",
                 [MetricSample(1, ["version": Release.version, "commit": Build.commit])]),
             .gauge(
+                "martlet_feature_level", "The cluster's feature level.",
+                Double(state.topology.featureLevel.rawValue)),
+            .gauge(
+                "martlet_feature_level_supported",
+                "The highest feature level that this node's build supports.",
+                Double(FeatureLevel.highest.rawValue)),
+            .gauge(
                 "martlet_ready", "1 when the node serves requests, 0 when not.",
                 services.unreadiness == nil ? 1 : 0),
             .gauge(

@@ -25,6 +25,7 @@ enum Rule: String, CaseIterable, Sendable {
     case everybodyAnswered = "everybody answered"
     case oneTopologyAnEpoch = "one topology an epoch"
     case changesAsAnswered = "changes as answered"
+    case levelsHold = "feature levels hold"
     case fencesHold = "fences hold"
     case inTheirTurn = "in their turn"
     case flushedStaysGone = "flushed stays gone"

@@ -9,6 +9,7 @@ enum Activity: String, CaseIterable {
     case scan
     case export
     case pipelines
+    case rollingUpgrade = "rolling upgrade"
 }
 
 extension Topology {

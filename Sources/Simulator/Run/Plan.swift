@@ -46,6 +46,9 @@ struct Plan {
         } else {
             self.init(dataOf: seed, mistake, random: &random)
         }
+        if case .none = mistake {
+            options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes)
+        }
     }
 
     private init(dataOf seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {

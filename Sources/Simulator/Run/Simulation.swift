@@ -27,6 +27,7 @@ final class Simulation {
     private let scanner: Scanner
     private var renewals: Renewals?
     private let reshaping: Reshaping?
+    private let upgrades: Upgrades?
     /// What happens instead in runs about agreement.
     private let storm: Storm?
     /// Faults aimed at the log in runs about data.
@@ -66,6 +67,7 @@ final class Simulation {
         scanner = Scanner(scene, &random)
         renewals = Renewals(scene.cluster, mistake)
         reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
+        upgrades = Upgrades(scene)
         storm = plan.storm.map { [scene] in
             Storm(scene, $0, FaultMaker(scene, plan, &random), &random)
         }
@@ -83,6 +85,7 @@ final class Simulation {
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
+            LevelChecker(),
         ]
         cluster.observer = { [unowned self] in observe($0) }
     }
@@ -119,6 +122,7 @@ final class Simulation {
         renewals?.step()
         if plan.hasScans { scanner.step() }
         reshaping?.step()
+        upgrades?.step()
         cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &random))
     }
 
@@ -136,11 +140,14 @@ final class Simulation {
     private func run(_ storm: Storm) {
         for _ in 0..<plan.steps {
             storm.step()
+            upgrades?.step()
             cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
             guard !isBroken else { return }
         }
         noteHappened(sinceEpoch: 0)
+        upgrades?.upgradeAll()
         storm.settle()
+        if !isBroken { upgrades?.finish() }
         if !isBroken { observe(.changed) }
         takeDriverViolations()
     }
@@ -170,6 +177,7 @@ final class Simulation {
             Activity.scan.rawValue: scanner.requests["SCAN"] + scanner.requests["KEYS"],
             Activity.export.rawValue: scanner.requests["export"],
             Activity.pipelines.rawValue: pipelines?.requests["in pipelines"] ?? 0,
+            Activity.rollingUpgrade.rawValue: upgrades?.made.rows.count ?? 0,
         ]
         happened.formUnion(counts.filter { $0.value > 0 }.keys)
     }
@@ -272,11 +280,13 @@ final class Simulation {
     private func heal() {
         aimed?.calm()
         faults.healAll()
+        upgrades?.upgradeAll()
         pipelines?.finish()
         scene.lastResumeNs = cluster.timeNs
         cluster.weather = Weather(messageMs: min(plan.options.weather.messageMs, 5))
         reshaping?.finish()
         guard !isBroken, reunites() else { return }
+        upgrades?.finish()
         // All deadlines pass, by every clock, and no loop takes itself for overloaded any more.
         let errorMs = min(Int(cluster.clockErrors.spreadMs), Self.clocksMs)
         let deadlinesMs = errorMs + Workload.lifeMsMax
@@ -490,6 +500,7 @@ final class Simulation {
         exercise.pairs = Pairs(happened: happened)
         if let secondPart { exercise.faults.add(secondPart.made) }
         if let reshaping { exercise.faults.add(reshaping.made) }
+        if let upgrades { exercise.faults.add(upgrades.made) }
         exercise.faults.add(drilled)
         exercise.requests = requests
         if let pipelines { exercise.requests.add(pipelines.requests) }

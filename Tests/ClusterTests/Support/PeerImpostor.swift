@@ -25,9 +25,16 @@ struct PeerImpostor: Sendable {
         self.secret = Array(secret.utf8)
         let stranger = PeerHandshake.Hello(
             purpose: .join, clusterID: clusterID, nodeID: UniqueID(high: 1, low: 1), number: number,
-            nonce: Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize))
+            nonce: Self.nonce())
         let socket = try Socket(to: Endpoint(port: server.peerPort), timeout: .seconds(10))
         life = try Self.welcome(stranger, on: socket).life
+    }
+
+    /// It claims to support every feature level.
+    private static func nonce() -> [UInt8] {
+        PeerHandshake.nonce(
+            naming: 1...UInt8.max,
+            random: Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize))
     }
 
     private static func id(_ digits: String?) throws -> UniqueID {
@@ -41,7 +48,7 @@ struct PeerImpostor: Sendable {
     func shakeHands(_ socket: borrowing Socket) throws {
         let hello = PeerHandshake.Hello(
             purpose: purpose, clusterID: clusterID, nodeID: nodeID, number: number,
-            nonce: Cryptography.secureRandomBytes(count: PeerHandshake.nonceSize), life: life)
+            nonce: Self.nonce(), life: life)
         let welcome = try Self.welcome(hello, on: socket)
         try socket.send(PeerHandshake.frame(.proof(proof(hello, welcome))))
     }

@@ -145,7 +145,8 @@ enum Samples {
         let reshaped = (shapes + keyspaces.suffix(1)).compactMap {
             try? joined.last?.applying($0, clusterIsEmpty: false)
         }
-        return joined + moving(founded) + reshaped + configured
+        let finalized = [try? founded.applying(.finalize(.highest), clusterIsEmpty: false)]
+        return finalized.compactMap(\.self) + joined + moving(founded) + reshaped + configured
     }()
 
     /// A second member gets its partitions, stage by stage.
@@ -225,7 +226,8 @@ enum Samples {
             .refused(id, reason: "not now", isFinal: false),
             .prepare(preparation), .prepared(preparation, isEmpty: true), .release(preparation),
             .adopted(epoch: 9), .fetch,
-            .inquiry,
+            .inquiry, .levelRequest(LevelRequest(round: 300, level: .highest)),
+            .announcement(round: 300, NodeBuild(commit: "0123456789ab")),
             .progress(MoveProgress(settledEpoch: 300, verified: [PartitionID(rawValue: 200)])),
             .addresses([
                 AddressNotice(

@@ -1,0 +1,59 @@
+import MartletEngine
+import MartletMembership
+import Testing
+
+@testable import MartletSimulator
+
+@Suite struct UpgradeTests {
+    /// Three nodes, of which the last runs the previous release.
+    private func mixedCluster() throws -> Scene {
+        var options = Cluster.Options()
+        options.builds = [.highest, .highest, .initial]
+        let scene = Scene(try Cluster(options))
+        let checker = LevelChecker()
+        scene.cluster.observer = { [unowned scene] in checker.observe($0, in: scene) }
+        return scene
+    }
+
+    private func restart(_ node: Int, with level: FeatureLevel, in cluster: Cluster) {
+        cluster.stop(node)
+        cluster[node].highestLevel = level
+        cluster.start(node)
+        cluster.wait(ms: 3000)
+    }
+
+    private func finalize(_ cluster: Cluster) -> [FeatureLevel?] {
+        cluster.governance.propose(.finalize(.highest), at: 2)
+        cluster.wait(ms: 1000)
+        return cluster.nodes.map { $0.disk.facts.topology?.featureLevel }
+    }
+
+    @Test func `a directory from before finalization rejoins only with the new release`() throws {
+        let scene = try mixedCluster()
+        let cluster = scene.cluster
+        #expect(finalize(cluster) == [.initial, .initial, .initial])
+        #expect(cluster.nodes.allSatisfy { $0.disk.facts.directoryLevel == .initial })
+        let backup = cluster[3].disk
+        restart(3, with: .highest, in: cluster)
+        #expect(finalize(cluster) == [.highest, .highest, .highest])
+
+        cluster.stop(3)
+        cluster.putBack(3, to: backup)
+        restart(3, with: .initial, in: cluster)
+        #expect(cluster[3].disk.facts.topology?.featureLevel == .initial)
+        restart(3, with: .highest, in: cluster)
+        #expect(cluster[3].disk.facts.topology?.featureLevel == .highest)
+        #expect(cluster[3].disk.facts.directoryLevel == .highest)
+        #expect(scene.findings == [])
+    }
+
+    @Test func `the checker sees a level that reaches an old node`() throws {
+        let scene = try mixedCluster()
+        let cluster = scene.cluster
+        let topology = try #require(cluster[1].disk.facts.topology)
+        let finalized = try topology.applying(.finalize(.highest), clusterIsEmpty: false)
+        cluster.mail.send(.topology(finalized), to: 3, from: 1)
+        cluster.wait(ms: 100)
+        #expect(scene.findings.first?.checker == Rule.levelsHold.rawValue)
+    }
+}
