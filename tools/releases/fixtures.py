@@ -1,0 +1,173 @@
+"""Directories, backups and dumps that a release has written, and checks that they still open.
+
+Each fixture is a .tar.gz with the files and `tokens.json`, which has what a client kept: a causal
+context and a DUMP payload.
+"""
+
+import json
+import tarfile
+from pathlib import Path
+
+from .nodes import (
+    Node,
+    Nodes,
+    expect,
+    expect_text,
+    form_cluster,
+    run,
+    wait_for,
+    wait_until_healthy,
+)
+
+# The members dial the addresses in their directories, so these need a private network namespace.
+CLUSTER_PORTS = [(7379, 7380, 7381), (7389, 7390, 7391), (7399, 7400, 7401)]
+EXPIRY_MS = 4_102_444_800_000
+VALUES = {
+    "empty": b"", "binary": bytes(range(256)), "large": b"martlet " * 2000, "counter": b"12",
+    "float": b"1.5", "appended": b"onetwo", "overwritten": b"second", "expiring": b"until 2100",
+    "cache:k": b"cached", "deleted": None, "expired": None, "late": b"only in the log",
+} | {f"key:{index}": b"value %d" % index for index in range(40)}  # fmt: skip
+
+
+def record(binaries: Path, nodes: Nodes, target: Path) -> None:
+    """Writes the fixtures that the release in `binaries` can produce to `target`."""
+    single = nodes.add("single")
+    cluster = [nodes.add(f"node-{i + 1}", ports) for i, ports in enumerate(CLUSTER_PORTS)]
+
+    single.start(binaries)
+    tokens = _fill([single])
+    # A restart moves the data to SST files; the last write stays in the write-ahead log.
+    single.stop()
+    single.start(binaries)
+    single.call("SET", "late", "only in the log")
+    if (binaries / "martlet-dump").exists():
+        dump = nodes.folder / "keys.dump"
+        run(binaries / "martlet-dump", "export", "--node", single.address, dump)
+        _pack(target / "dump.tar.gz", {"keys.dump": dump}, tokens)
+    single.kill()
+    _pack(target / "directory.tar.gz", {"single/data": single.data}, tokens)
+
+    form_cluster(cluster, binaries)
+    wait_for("three voters", lambda: len(cluster[0].get("/v1/status")["consensus"]["voters"]) == 3)
+    tokens = _fill(cluster)
+    cluster[2].stop()
+    cluster[0].call("SET", "late", "only in the log")
+    wait_for("a hint", lambda: cluster[0].get("/v1/explain?key=late")["hints"])
+    for node in cluster[:2]:
+        node.stop()
+    _pack(target / "cluster.tar.gz", {f"{node.name}/data": node.data for node in cluster}, tokens)
+
+    for node in cluster:
+        node.launch(binaries)
+    wait_until_healthy(cluster)
+    if "/v1/backup" in cluster[0].get("/v1")["paths"]:
+        cluster[0].martletctl("backup", nodes.folder / "backup")
+        _pack(target / "backup.tar.gz", {"backup": nodes.folder / "backup"}, tokens)
+
+
+def check(fixture: Path, binaries: Path, nodes: Nodes) -> None:
+    with tarfile.open(fixture) as archive:
+        archive.extractall(nodes.folder)
+    tokens = json.loads((nodes.folder / "tokens.json").read_text())
+    kind = fixture.name.removesuffix(".tar.gz")
+    if kind == "cluster":
+        return _check_cluster(binaries, nodes, tokens)
+    node = nodes.add("single")
+    node.start(binaries, {"restore": nodes.folder / "backup"} if kind == "backup" else {})
+    if kind == "dump":
+        run(binaries / "martlet-dump", "import", "--node", node.address, nodes.folder / "keys.dump")
+    else:
+        expect_text("keyspaces", node.martletctl("keyspace", "list"), "cache:")
+    _verify(node)
+    _use(tokens, node)
+    info = node.info()
+    if kind == "directory":
+        expect("feature level of an old directory", info["feature_level"], "1")
+        _finalize([node])
+    else:
+        expect("level of a new cluster", info["feature_level"], info["feature_level_supported"])
+
+
+def _check_cluster(binaries: Path, nodes: Nodes, tokens: dict[str, str]) -> None:
+    cluster = [nodes.add(f"node-{i + 1}", ports) for i, ports in enumerate(CLUSTER_PORTS)]
+    for node in cluster:
+        node.launch(binaries)
+    wait_until_healthy(cluster)
+    for node in cluster:
+        _verify(node)
+    _use(tokens, cluster[0])
+    cluster[2].stop()
+    expect_text("refusal", cluster[0].martletctl("upgrade", "finalize", status=1), "node 3")
+    levels = [member["directory_level"] for member in cluster[0].get("/v1/upgrade")["members"]]
+    expect("directories after a refusal", levels, [1, 1, 1])
+    cluster[2].start(binaries)
+    wait_until_healthy(cluster)
+    _finalize(cluster)
+
+
+def _finalize(cluster: list[Node]) -> None:
+    highest = cluster[0].info()["feature_level_supported"]
+    expect_text("status", cluster[0].martletctl("upgrade", "status"), f"Ready for level {highest}")
+    expect_text("finalize", cluster[0].martletctl("upgrade", "finalize"), "Finalized")
+    wait_for("the level", lambda: all(n.info()["feature_level"] == highest for n in cluster))
+    expect_text("repeat", cluster[-1].martletctl("upgrade", "finalize"), "Nothing to finalize")
+    cluster[0].kill()
+    cluster[0].start(cluster[0].binaries)
+    metrics = cluster[0].request("GET", "/metrics")[2]
+    expect_text("level after a restart", metrics, f"martlet_feature_level {highest}\n")
+    _verify(cluster[0], has_siblings=False)
+
+
+def _fill(cluster: list[Node]) -> dict[str, str]:
+    first, last = cluster[0], cluster[-1]
+    first.martletctl("keyspace", "set", "cache:", "w=ALL")
+    computed = ("counter", "float", "appended", "late")
+    for key, value in VALUES.items():
+        if key not in computed:
+            first.call("SET", key, "first")
+            last.call("SET", key, "soon gone" if value is None else value)
+    first.call("INCRBY", "counter", 5)
+    last.call("INCRBY", "counter", 7)
+    first.call("INCRBYFLOAT", "float", "1.5")
+    first.call("APPEND", "appended", "one")
+    last.call("APPEND", "appended", "two")
+    first.call("PEXPIREAT", "expiring", EXPIRY_MS)
+    first.call("PEXPIRE", "expired", 1)
+    last.call("DEL", "deleted")
+    first.call("DPUT", "cart", "", "milk")
+    last.call("DPUT", "cart", "", "eggs")
+    context = first.call("DGET", "cart")[0]
+    return {"context": context.hex(), "payload": first.call("DUMP", "binary").hex()}
+
+
+def _verify(node: Node, has_siblings: bool = True) -> None:
+    # A copied directory serves a partition only after it has been verified.
+    wait_for("all keys to be served", lambda: node.call("MGET", "cart", *VALUES))
+    for key, value in VALUES.items():
+        expect(f"GET {key}", node.call("GET", key), value)
+    expect("expiry", node.call("PEXPIRETIME", "expiring"), EXPIRY_MS)
+    siblings = [b"eggs", b"milk"] if has_siblings else [b"eggs,milk"]
+    expect("siblings", sorted(node.call("DGET", "cart")[1]), siblings)
+
+
+def _use(tokens: dict[str, str], node: Node) -> None:
+    node.call("DPUT", "cart", bytes.fromhex(tokens["context"]), "eggs,milk")
+    expect("siblings after using an old context", node.call("DGET", "cart")[1], [b"eggs,milk"])
+    node.call("RESTORE", "copy", 0, bytes.fromhex(tokens["payload"]))
+    expect("a restored DUMP payload", node.call("GET", "copy"), VALUES["binary"])
+    expect("INCR of an old counter", node.call("INCR", "counter"), 13)
+    node.call("DECR", "counter")
+
+
+def _pack(target: Path, contents: dict[str, Path], tokens: dict[str, str]) -> None:
+    def strip(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
+        entry.uid, entry.gid, entry.uname, entry.gname = 0, 0, "", ""
+        # RocksDB's text logs are large, and nothing reads them.
+        return None if Path(entry.name).name.startswith("LOG") else entry
+
+    listing = target.with_name("tokens.json")
+    listing.write_text(json.dumps(tokens))
+    with tarfile.open(target, "w:gz") as archive:
+        for name, path in {**contents, "tokens.json": listing}.items():
+            archive.add(path, name, filter=strip)
+    listing.unlink()

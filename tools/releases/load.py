@@ -1,0 +1,110 @@
+"""Clients that know what every key must hold, and stop using a node before it is restarted."""
+
+import random
+import threading
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from .nodes import Connection, Failure, Node, expect
+
+KEYS_PER_CLIENT = 100
+
+
+class Client(threading.Thread):
+    """Sends one request at a time to one node, on keys that no other client uses."""
+
+    def __init__(self, node: Node, number: int, interval: float) -> None:
+        super().__init__(daemon=True)
+        self.node = node
+        self.values: dict[str, bytes | None] = {}
+        self.requests = 0
+        self.failure: str | None = None
+        self.is_stopped = False
+        # Held during a request, and by whoever restarts the node.
+        self.lock = threading.Lock()
+        self.connection: Connection | None = None
+        self._number = number
+        self._interval = interval
+        self._random = random.Random(number)
+
+    def run(self) -> None:
+        while not self.is_stopped and self.failure is None:
+            with self.lock:
+                try:
+                    self.connection = self.connection or Connection(self.node.port)
+                    self._request(self.connection)
+                except (Failure, OSError) as error:
+                    self.failure = f"a request at {self.node.name} failed: {error}"
+            self.requests += 1
+            time.sleep(self._interval)
+
+    def _request(self, connection: Connection) -> None:
+        index = self._random.randrange(KEYS_PER_CLIENT)
+        key = f"{self._number}:{index}"
+        before = self.values.get(key)
+        action = self._random.random()
+        if action < 0.35:
+            expect(f"GET {key}", connection.call("GET", key), before)
+        elif index % 4 == 0:
+            count = int(before or 0) + 1
+            expect(f"INCR {key}", connection.call("INCR", key), count)
+            self.values[key] = b"%d" % count
+        elif action < 0.45:
+            expect(f"DEL {key}", connection.call("DEL", key), int(before is not None))
+            self.values[key] = None
+        else:
+            # Some keys are written once, so that no later write can hide their loss.
+            key = f"{key}:{self.requests}" if action > 0.9 else key
+            value = b"%d" % self.requests + b"." * self._random.randrange(200)
+            connection.call("SET", key, value)
+            self.values[key] = value
+
+
+class Load:
+    def __init__(self, cluster: list[Node], clients_per_node: int, rate: int) -> None:
+        """`rate` is the most requests per second of all clients together."""
+        nodes = cluster * clients_per_node
+        self.clients = [Client(node, i, len(nodes) / rate) for i, node in enumerate(nodes)]
+        for client in self.clients:
+            client.start()
+
+    @property
+    def requests(self) -> int:
+        return sum(client.requests for client in self.clients)
+
+    @contextmanager
+    def avoiding(self, *nodes: Node) -> Iterator[None]:
+        """Takes nodes out of service, as a load balancer would."""
+        clients = [client for client in self.clients if client.node in nodes]
+        for client in clients:
+            client.lock.acquire()
+            if client.connection:
+                client.connection.close()
+            client.connection = None
+        try:
+            yield
+        finally:
+            for client in clients:
+                client.lock.release()
+
+    def check(self) -> None:
+        for client in self.clients:
+            if client.failure:
+                raise Failure(client.failure)
+
+    def stop(self) -> None:
+        for client in self.clients:
+            client.is_stopped = True
+        for client in self.clients:
+            client.join()
+        self.check()
+
+    def verify(self, node: Node) -> int:
+        """Reads every key at a node while no client runs, and returns how many there are."""
+        values = {key: value for client in self.clients for key, value in client.values.items()}
+        connection = Connection(node.port)
+        for key, value in values.items():
+            expect(f"GET {key} at {node.name}", connection.call("GET", key), value)
+        connection.close()
+        return len(values)
