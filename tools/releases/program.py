@@ -14,7 +14,7 @@ from . import fixtures, surface
 from .nodes import Failure, Nodes
 from .rolling import Roll
 
-FIXTURES = Path(__file__).resolve().parents[2] / "Tests" / "Fixtures"
+FIXTURES = Path(__file__).resolve().parent / "recorded"
 NAMESPACE = ["unshare", "--map-root-user", "--net", "sh", "-c", 'ip link set lo up && exec "$@"']
 # Fixtures are dated back, so that no test machine sees timestamps from the future. Python cannot
 # sleep under libfaketime, so the library is passed on to the servers only.
@@ -57,7 +57,7 @@ def _parser() -> argparse.ArgumentParser:
     commands = parser.add_subparsers(dest="command", required=True)
     check = commands.add_parser("check", help="open the fixtures and check the released surface")
     record = commands.add_parser("record", help="write a release's fixtures and surface")
-    record.add_argument("release", help="the name of its folder in Tests/Fixtures")
+    record.add_argument("release", help="its folder in tools/releases/recorded")
     roll = commands.add_parser("roll", help="upgrade, downgrade and finalize under load")
     roll.add_argument("--old", type=_folder, required=True, help="the previous release's programs")
     roll.add_argument("--rate", type=_count, default=3000, help="requests per second at most")
