@@ -224,6 +224,13 @@ final class FixedBackend: AdminBackend {
         return StatisticsReport(nodes: [(1, ["commands": 7]), (2, nil)])
     }
 
+    func upgrade() throws(AdminError) -> UpgradeReport {
+        try check()
+        return UpgradeReport(level: .initial, highestLevel: .highest, members: [])
+    }
+
+    func finalizeUpgrade() throws(AdminError) -> UpgradeReport { try upgrade() }
+
     func metrics() throws(AdminError) -> [Metric] {
         try check()
         return [

@@ -145,7 +145,8 @@ enum Samples {
         let reshaped = (shapes + keyspaces.suffix(1)).compactMap {
             try? joined.last?.applying($0, clusterIsEmpty: false)
         }
-        return joined + moving(founded) + reshaped + configured
+        let finalized = [try? founded.applying(.finalize(.highest), clusterIsEmpty: false)]
+        return finalized.compactMap(\.self) + joined + moving(founded) + reshaped + configured
     }()
 
     /// A second member gets its partitions, stage by stage.
@@ -226,7 +227,8 @@ enum Samples {
             .prepare(preparation), .prepared(preparation, isEmpty: true), .release(preparation),
             .adopted(epoch: 9), .fetch,
             .statistics(.request(id: 300)), .statistics(.response(id: 300, json: [0x7B, 0x7D])),
-            .inquiry,
+            .inquiry, .levelRequest(LevelRequest(round: 300, level: .highest)),
+            .announcement(round: 300, NodeBuild(commit: "0123456789ab")),
             .progress(MoveProgress(settledEpoch: 300, verified: [PartitionID(rawValue: 200)])),
             .addresses([
                 AddressNotice(
