@@ -30,6 +30,7 @@ public struct Configuration: Sendable, Equatable {
     /// Of a cluster that this node founds; nil for the highest level.
     public internal(set) var featureLevel: Int?
     public internal(set) var recovery = RecoveryMode.off
+    public internal(set) var joinsAsNew = false
     public internal(set) var restore = ""
     public internal(set) var zone = ""
     public internal(set) var weight = 0

@@ -148,6 +148,7 @@ struct Trace {
             case .announcement(_, let build):
                 return "levels \(build.levels), directory level \(build.directoryLevel)"
             case .inquiry: return "how far is moving?"
+            case .obstacles(let obstacles): return "\(obstacles.count) obstacles to the plan"
             case .progress(let progress):
                 return "settled in epoch \(progress.settledEpoch), verified \(progress.verified)"
             case .statistics: return "statistics"

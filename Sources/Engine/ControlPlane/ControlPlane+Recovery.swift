@@ -212,7 +212,7 @@ extension ControlPlane {
             guard raft.bug == .answersAnswers else { break }
             effects.append(.send(node, .topology(topology)))
         case .joinRequest, .propose, .prepare, .release, .fetch, .detector, .consensus,
-            .addresses, .survey, .clock, .inquiry, .statistics, .levelRequest:
+            .addresses, .survey, .clock, .inquiry, .statistics, .levelRequest, .obstacles:
             effects.append(.send(node, .topology(topology)))
         }
         return true

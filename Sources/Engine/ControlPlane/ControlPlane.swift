@@ -1,6 +1,7 @@
 public import MartletConsensus
 public import MartletEssentials
 public import MartletMembership
+public import MartletPlacement
 
 /// A node's part in what the cluster as a whole agrees on: the topology, who decides about it, who
 /// joins.
@@ -120,6 +121,12 @@ public struct ControlPlane: Sendable {
     var isHalted = false
     /// Why the stored snapshot cannot be read; reported at the first event.
     private var snapshotError: DecodingError?
+    /// See `TopologyAuthority.quorums`.
+    public var quorums = Quorums() {
+        didSet { authority?.quorums = quorums }
+    }
+    /// See `TopologyAuthority.obstacles`; none unless this node leads.
+    public var obstacles: [MoveObstacle] { authority?.obstacles ?? [] }
     /// Changes that somebody wants and that are not decided.
     var proposals: [Proposal] = []
     package var hasProposals: Bool { !proposals.isEmpty }
@@ -250,7 +257,7 @@ public struct ControlPlane: Sendable {
             answer(survey: id, without: lost, to: node, now: now, into: &effects)
         case .surveyed(let id, let survey):
             noteSurvey(survey, id, from: node, now: now, into: &effects)
-        case .joinRequest, .detector, .addresses, .clock, .statistics: break
+        case .joinRequest, .detector, .addresses, .clock, .statistics, .obstacles: break
         case .consensus(let message):
             agree(.received(message, from: node), now: now, into: &effects)
         case .propose(let id, let change):
@@ -383,7 +390,7 @@ public struct ControlPlane: Sendable {
             case .refused(let id, let reason, _): effects.append(.refused(id, reason: reason))
             case .joinRequest, .propose, .prepare, .prepared, .release, .topology, .adopted,
                 .fetch, .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry,
-                .progress, .statistics, .levelRequest, .announcement:
+                .progress, .statistics, .levelRequest, .announcement, .obstacles:
                 break
             }
         }

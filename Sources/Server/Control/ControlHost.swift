@@ -75,6 +75,8 @@ protocol ControlServices: AnyObject, Sendable {
     /// the node is too busy to make them.
     func readStatistics(
         of number: NodeNumber, origin: Int, done: @escaping @Sendable ([UInt8]) -> Void)
+    /// What holds the plan back at this node. Does not wait.
+    func moveObstacles(_ topology: Topology, as node: NodeNumber) -> [MoveObstacle]
     /// How far all loops together are with moving partitions.
     func gatherMoveProgress(origin: Int, done: @escaping @Sendable (MoveProgress) -> Void)
 }

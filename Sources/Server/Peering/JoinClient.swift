@@ -208,7 +208,7 @@ final class JoinClient: StreamHandler {
             finish(isFinal ? .refused(reason) : .failed(reason))
         case .joinRequest, .propose, .prepare, .prepared, .release, .adopted, .fetch,
             .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress,
-            .statistics, .levelRequest, .announcement:
+            .statistics, .levelRequest, .announcement, .obstacles:
             finish(.failed("its answer makes no sense"))
         }
     }

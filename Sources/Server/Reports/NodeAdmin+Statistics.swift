@@ -9,7 +9,7 @@ extension NodeAdmin {
 
     func statistics() throws(AdminError) -> StatisticsReport {
         let state = services.currentState
-        let others = state.reachable
+        let others = state.topology.featureLevel >= .topologySections ? state.reachable : []
         let latch = Latch<StatisticsExchange.Responses>()
         services.mailboxes[0].send(
             .call { host in

@@ -229,6 +229,7 @@ enum Samples {
             .statistics(.request(id: 300)), .statistics(.response(id: 300, json: [0x7B, 0x7D])),
             .inquiry, .levelRequest(LevelRequest(round: 300, level: .highest)),
             .announcement(round: 300, NodeBuild(commit: "0123456789ab")),
+            .obstacles([MoveObstacle(.diskFloor, at: NodeNumber(rawValue: 4))]),
             .progress(MoveProgress(settledEpoch: 300, verified: [PartitionID(rawValue: 200)])),
             .addresses([
                 AddressNotice(
