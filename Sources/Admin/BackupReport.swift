@@ -12,6 +12,12 @@ public struct BackupReport: Sendable, Equatable {
         case failed
     }
 
+    /// Failures after which a program may try again.
+    public enum Cause: String, Sendable {
+        case nameTaken = "name_taken"
+        case topologyChanged = "topology_changed"
+    }
+
     /// A backup in the folder.
     public struct Backup: Sendable, Equatable {
         public var name: String
@@ -41,6 +47,7 @@ public struct BackupReport: Sendable, Equatable {
     public var copiedBytes = 0
     public var milliseconds = 0
     public var reason: String?
+    public var cause: Cause?
     /// All in the folder that have all their files, oldest first; known once it is done.
     public var backups: [Backup] = []
     /// After a listing: the backups in all members' folders that this node can see, damaged ones
@@ -53,12 +60,13 @@ public struct BackupReport: Sendable, Equatable {
 
     /// Scripted against: names may be added, never changed.
     ///
-    ///     {"node", "state", "folder", "name", "copied_bytes", "milliseconds", "reason",
+    ///     {"node", "state", "folder", "name", "copied_bytes", "milliseconds", "reason", "cause",
     ///      "backups": [{"name", "time", "epoch", "files", "bytes"}],
     ///      "parts": [{"folder", "number", "time", "note", "files", "bytes", "damage"}]}
     public var json: JSON {
         let listing = parts.map { [JSON.Member("parts", .array($0.map(\.json)))] } ?? []
-        return .object(progress.members + listing)
+        let failure = cause.map { [JSON.Member("cause", .string($0.rawValue))] } ?? []
+        return .object(progress.members + failure + listing)
     }
 
     private var progress: JSON {

@@ -1,9 +1,11 @@
+internal import MartletRESP
+
 /// An error reply: why a command was not carried out, in Redis' words.
 public struct CommandFailure: Error, Sendable, Equatable {
     /// The code, a space and the text: `ERR syntax error`.
     public let text: String
 
-    public init(_ text: String) { self.text = text }
+    public init(_ text: String) { self.text = ErrorLine.defusing(text) }
 
     /// Whether an error says that there is no such command, or none of so many words.
     public static func saysNoCommand(_ text: String) -> Bool {

@@ -38,9 +38,11 @@ struct IdempotentCall: Sendable {
     /// Receipts outlive their tokens by as much as the clocks of two nodes that serve may differ.
     private static let marginMs: Int64 = 120_000
     private static let underWay = Reply.error(
-        "UNDERWAY another attempt with this token has begun, and its outcome is not known")
+        "UNDERWAY", .unknown,
+        "another attempt with this token has begun, and its outcome is not known")
     private static let expired = Reply.error(
-        "EXPIRED the token's time is over by the nodes' clock: what became of it is not known")
+        "EXPIRED", .unknown,
+        "the token's time is over by the nodes' clock: what became of it is not known")
 
     private var plan: MultiKeyPlan
     private let key: [UInt8]
@@ -107,11 +109,10 @@ struct IdempotentCall: Sendable {
     }
 
     private static func refusal(_ replies: [Reply]) -> Reply? {
-        guard case .error(let text) = replies.first(where: \.isError) else { return nil }
-        let cause = ErrorLine(text)
+        guard let cause = replies.first(where: \.isError)?.errorLine else { return nil }
         // Too many claims at once are no fault of the command.
         let code = cause.code == "ERR" ? "TRYAGAIN" : cause.code
-        return .error("\(code) the token could not be claimed: \(cause.message)")
+        return .error(code, .notDone, "the token could not be claimed: \(cause.message)")
     }
 
     private static func siblings(_ reply: Reply) -> [Reply] {
@@ -126,7 +127,7 @@ struct IdempotentCall: Sendable {
             }
             var parser = ReplyParser()
             parser.append(Array(receipt.dropFirst(head.count)))
-            if case .reply(let reply) = parser.next() { return reply }
+            if case .reply(let reply) = parser.next() { return reply.withOutcomes }
         }
         return nil
     }
@@ -144,9 +145,7 @@ struct IdempotentCall: Sendable {
     private mutating func run(_ replies: [Reply]) -> MultiKeyPlan.Step {
         let step = plan.advance(replies: replies)
         guard case .finished(let reply) = step else { return step }
-        if case .error(let text) = reply, ErrorLine(text).saysNothingWasDone {
-            return withdraw(reply)
-        }
+        if reply.errorLine?.outcome == .notDone { return withdraw(reply) }
         var receipt = head
         ReplyEncoder(version: .three).encode(reply, into: &receipt)
         var options = SetOptions()

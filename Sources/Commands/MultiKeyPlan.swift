@@ -90,10 +90,7 @@ public struct MultiKeyPlan: Sendable {
         // It has something to do after an error, too.
         if case .once = work { return goOn(replies) }
         hasWritten = hasWritten || isWriting && replies.contains(where: \.tellsOfChange)
-        if let text = Self.worstError(replies) {
-            let isPart = hasWritten && Self.saysNothingBegan(text)
-            return .finished(.error(isPart ? Self.inPart(text) : text))
-        }
+        if let error = failure(among: replies) { return .finished(error) }
         let step = goOn(replies)
         stage += 1
         guard case .requests(var requests) = step else { return step }
@@ -103,26 +100,17 @@ public struct MultiKeyPlan: Sendable {
         return .requests(requests)
     }
 
-    /// One that leaves open what was done, if there is one.
-    private static func worstError(_ replies: [Reply]) -> String? {
-        let errors = replies.compactMap { reply -> String? in
-            if case .error(let text) = reply { text } else { nil }
-        }
-        return errors.first { !saysNothingBegan($0) }
-            ?? errors.first { !ErrorLine($0).saysNothingWasDone } ?? errors.first
-    }
-
-    /// `NOQUORUM` leaves open what was done, and stays; other codes would say that nothing was.
-    private static func inPart(_ text: String) -> String {
+    /// The error that ends the plan, with the outcome of the whole command; nil if there is none.
+    private func failure(among replies: [Reply]) -> Reply? {
+        let errors = replies.filter(\.isError)
+        if let open = errors.first(where: { $0.errorLine?.outcome != .notDone }) { return open }
+        guard hasWritten, let cause = errors.first?.errorLine else { return errors.first }
+        // MartletClient of release fe9185f looks for these words.
         let notice = "the command was carried out in part: "
-        let code = "NOQUORUM "
-        guard text.hasPrefix(code) else { return "ERR " + notice + text }
-        return code + notice + text.dropFirst(code.count)
-    }
-
-    /// `-NOQUORUM 1 of 2 replicas answered …`: it may have been done.
-    private static func saysNothingBegan(_ text: String) -> Bool {
-        !text.hasPrefix("NOQUORUM") || !text.contains(" answered in ")
+        // Clients that go by the code alone would retry after most other codes.
+        return cause.code == "NOQUORUM"
+            ? .error(cause.code, .partlyDone, notice + cause.message)
+            : .error("ERR", .partlyDone, notice + "\(cause.code) \(cause.message)")
     }
 
     private mutating func goOn(_ replies: [Reply]) -> Step {

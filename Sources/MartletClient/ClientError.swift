@@ -9,7 +9,8 @@ public struct ClientError: Error, Hashable {
         case notDone
         /// It was carried out; only its answer is not what was asked for.
         case done
-        /// It may have been carried out, or may be yet.
+        /// It may have been carried out, or may be yet; or it was in part: see
+        /// ``ClientError/isPartlyDone``.
         case unknown
     }
 
@@ -25,6 +26,9 @@ public struct ClientError: Error, Hashable {
     /// For people: what happened, and where.
     public let message: String
     public let outcome: Outcome
+    /// Whether the command is known to have taken effect on some of its keys and not on the others.
+    /// `outcome` is `.unknown` then, since nobody says on which.
+    public private(set) var isPartlyDone = false
     /// Whether it is worth while, and safe, to send the command again after a pause.
     ///
     /// The client has done so already, as far as the time allowed.
@@ -35,6 +39,13 @@ public struct ClientError: Error, Hashable {
         self.message = message
         self.outcome = outcome
         self.isRetryable = isRetryable
+    }
+
+    /// An error of a command that took effect in part.
+    public static func partlyDone(_ code: Code, _ message: String) -> ClientError {
+        var error = ClientError(code, message, .unknown)
+        error.isPartlyDone = true
+        return error
     }
 }
 
@@ -47,6 +58,7 @@ extension ClientError: CustomStringConvertible {
         switch outcome {
         case .notDone: "\(description) (nothing was changed)"
         case .done: "\(description) (the command was executed)"
+        case .unknown where isPartlyDone: "\(description) (the command was executed in part)"
         case .unknown: "\(description) (the command may have been executed)"
         }
     }
@@ -65,7 +77,7 @@ extension ClientError.Code {
     public static let diskFull = Self(rawValue: "DISKFULL")
     /// Members are changing, or keys were flushed meanwhile.
     public static let tryAgain = Self(rawValue: "TRYAGAIN")
-    /// The node must not serve.
+    /// The node is shutting down, or must not serve.
     public static let clusterDown = Self(rawValue: "CLUSTERDOWN")
     /// Another attempt with the same idempotency token has not ended, or was cut short.
     public static let underWay = Self(rawValue: "UNDERWAY")

@@ -66,7 +66,7 @@ extension Martlet {
             pool.isolatesReads = isolatesReads
             pool.greeting = greeting
             pool.followsRing = followsRing
-            pool.watchesRing = followsRing
+            pool.wantsPushes = true
             pool.balancing = balancing
             pool.checkNs = keepAlive.clampedNs
             pool.seed = .random(in: 0 ... .max)

@@ -461,7 +461,9 @@ public struct TopologyAuthority: Sendable {
                 "\(Self.list(waiting)) did not answer: a change that moves partitions needs "
                 + "all members"
                 + (proposal.change.forgotten.isEmpty ? "" : ", but for those that it forgets")
-            refuse(proposal, preparation, reason: reason, into: &effects)
+            // Of nodes that start together, the silent one may have joined a moment ago.
+            let isJoin = if case .join = proposal.change { true } else { false }
+            refuse(proposal, preparation, reason: reason, isFinal: !isJoin, into: &effects)
         case .consulting(let proposal, let outcome, let asked, let deadline):
             let waiting = asked.filter { !absent.contains($0) }
             guard !waiting.isEmpty else { return append(outcome, proposal, into: &effects) }

@@ -62,6 +62,16 @@ public final class TCPListener: LoopHandle {
         }
     }
 
+    /// Accepts the connections that the kernel has completed already, has it refuse all later ones,
+    /// and closes. Clients may have sent requests on the former, which a reset would leave
+    /// unanswered.
+    public func finish() {
+        guard !isClosing else { return }
+        for _ in 0...Int(ListeningSocket.backlogDefault) / Self.acceptsPerPassMax { acceptReady() }
+        _ = shutdown(socket.descriptor, Int32(SHUT_RDWR))
+        close()
+    }
+
     private func acceptReady() {
         for _ in 0..<Self.acceptsPerPassMax {
             guard let accept else { return }

@@ -26,6 +26,16 @@ extension Setting {
             the connection. A change counts for connections made after it.
             """),
         Setting(
+            .clients, "drain-timeout-ms", \.drainTimeoutMs, TimeSpan(.milliseconds, 0...600_000),
+            default: "5000", isChangeable: true,
+            "how long a stopping node waits for requests in flight",
+            """
+            After SIGTERM or SHUTDOWN the node refuses new requests, finishes those in flight, and
+            exits as soon as that is done. Requests still in flight at this timeout lose their
+            connection, and their outcome is unknown. Keep it above 'request-timeout-ms', and below
+            the time after which the service manager kills the process. 0 skips the drain.
+            """),
+        Setting(
             .clients, "value-max", \.valueBytesMax,
             ByteSize(1 << 10...128 << 20, toleratedMax: 512 << 20), default: "16mb",
             isChangeable: true, agreement: .same,

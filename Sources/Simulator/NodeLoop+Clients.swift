@@ -73,8 +73,8 @@ extension NodeLoop {
         let target = cluster.sharding(of: index).shard(of: request.key.position)
         guard target != shard else { return apply(.requested(request)) }
         guard process.shards[target].inbox.count < cluster.options.mailboxMax else {
-            let text = "OVERLOADED too many requests wait for the shard's loop"
-            return complete(connection, sequence, .error(text))
+            let text = "too many requests wait for the shard's loop"
+            return complete(connection, sequence, .error("OVERLOADED", .notDone, text))
         }
         cluster.post(.requested(request), to: index, shard: target)
     }

@@ -179,8 +179,8 @@ extension NodeLoop {
         let nowNs = now.monotonicNs
         guard nowNs > patienceNs else { return }
         let origins = state.pass.giveUpReplies(since: nowNs - patienceNs)
-        let text = "OVERLOADED the disk lags: the answer could not be stored in time"
-        for origin in origins { deliver(.error(text), to: origin) }
+        let text = "the disk lags: the answer could not be stored in time"
+        for origin in origins { deliver(.error("OVERLOADED", .unknown, text), to: origin) }
     }
 
     /// What a worker has read comes back in a later pass.

@@ -4,9 +4,9 @@ internal import MartletServer
 /// The server: `martlet [FILE] [--NAME VALUE]…`.
 @main struct Martlet {
     static func main() {
+        StopSignals.hold()
         HugePages.restartWithThem()
         Signal.ignoreBrokenPipes()
-        Signal.unblockAll()
         ProcessFacts.boundFreeMemory()
         Program.run(Array(ProgramArguments.all.dropFirst()))
     }

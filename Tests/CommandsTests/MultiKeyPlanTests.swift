@@ -104,16 +104,17 @@ import Testing
 
     /// That a command was not begun is true of the part that says it, and not of the others.
     @Test func `an error tells that some of a command was carried out`() throws {
-        let refused = "OVERLOADED the command was not carried out"
-        let unknown = "NOQUORUM 1 of 2 replicas answered in 1000 ms"
-        let inPart = "ERR the command was carried out in part: " + refused
-        let alone = "1 of 2 replicas can be reached"
+        let refused = "OVERLOADED why [outcome=not-done]"
+        let unknown = "TRYAGAIN why [outcome=unknown]"
+        let partly = "the command was carried out in part:"
+        let inPart = "ERR \(partly) OVERLOADED why [outcome=partly-done]"
         let cases: [(command: String, replies: [Reply], error: String)] = [
             ("MSET a 1 b 2", [.ok, .error(refused)], inPart),
             (
-                "MSET a 1 b 2", [.ok, .error("NOQUORUM " + alone)],
-                "NOQUORUM the command was carried out in part: " + alone
+                "MSET a 1 b 2", [.ok, .error("NOQUORUM", .notDone, "why")],
+                "NOQUORUM \(partly) why [outcome=partly-done]"
             ),
+            ("MSET a 1 b 2", [.ok, .error(unknown)], unknown),
             ("MSET a 1 b 2", [.error(refused), .error(refused)], refused),
             ("MSET a 1 b 2", [.error(refused), .error(unknown)], unknown),
             ("DEL a b", [.integer(1), .error(refused)], inPart),

@@ -79,8 +79,10 @@ import Testing
 }
 
 @Suite struct AdmissionTests {
-    private let loopBehind = Reply.error("OVERLOADED this shard is too far behind to begin more")
-    private let diskBehind = Reply.error("OVERLOADED the disk is too far behind to read more")
+    private let loopBehind = Reply.error(
+        "OVERLOADED", .notDone, "this shard is too far behind to begin more")
+    private let diskBehind = Reply.error(
+        "OVERLOADED", .notDone, "the disk is too far behind to read more")
     private let check = PeerMessage.check(
         id: 5, key: PeerKey(ObjectKey(Array("k".utf8))), fingerprint: 1)
 

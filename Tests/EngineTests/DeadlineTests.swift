@@ -1,5 +1,6 @@
 import MartletCommands
 import MartletEssentials
+import MartletMembership
 import MartletObjects
 import MartletRESP
 import Testing
@@ -20,6 +21,18 @@ import Testing
         return replica
     }
 
+    @Test func `a draining peer's answers count, and it is asked nothing more`() throws {
+        var replica = try makeReplica()
+        replica.request("k", client: 2, r: 3, timeoutMs: 1000)
+        replica.apply(.peerDraining(NodeNumber(rawValue: 2)))
+        replica.agree(2)
+        replica.agree(3)
+        #expect(replica.repliesByClient[2] == [.null])
+        replica.request("k", client: 3, r: 3, timeoutMs: 1000)
+        let refusal = Reply.error("NOQUORUM", .notDone, "2 of 3 replicas can be reached")
+        #expect(replica.repliesByClient[3] == [refusal])
+    }
+
     @Test func `who waits behind a patient request of its key is told in its own time`() throws {
         var replica = try makeReplica()
         replica.request("k", client: 2, r: 2, timeoutMs: Self.hourMs)
@@ -27,10 +40,10 @@ import Testing
         replica.request("k", client: 4, r: 2, timeoutMs: 50)
         replica.wait(ms: 60)
         let text = "NOQUORUM 1 of 2 replicas answered in"
-        #expect(replica.repliesByClient[4] == [.error("\(text) 60 ms")])
+        #expect(replica.repliesByClient[4] == [.error("\(text) 60 ms [outcome=not-done]")])
         #expect(replica.repliesByClient[3] == nil)
         replica.wait(ms: 60)
-        #expect(replica.repliesByClient[3] == [.error("\(text) 110 ms")])
+        #expect(replica.repliesByClient[3] == [.error("\(text) 110 ms [outcome=not-done]")])
         #expect(replica.plane.inFlightCount == 1)
         replica.agree(2)
         replica.agree(3)
@@ -76,7 +89,7 @@ import Testing
         replica.agree(3)
         #expect(replica.repliesByClient[2] == nil)
         replica.wait(ms: 120)
-        let answer = Reply.error("NOQUORUM 0 of 2 replicas answered in 1010 ms")
+        let answer = Reply.error("NOQUORUM 0 of 2 replicas answered in 1010 ms [outcome=unknown]")
         #expect(replica.repliesByClient[2] == [answer])
         #expect(replica.plane.inFlightCount == 0)
     }

@@ -77,9 +77,9 @@ import Testing
         var replica = try Replica()
         replica.apply(.suspended("somebody else is here"))
         replica.request("k", client: 1, timeoutMs: 1000)
-        #expect(replica.replies.last == .error("CLUSTERDOWN somebody else is here"))
+        #expect(replica.replies.last == .error("CLUSTERDOWN", .notDone, "somebody else is here"))
         try replica.adopt(.leave(try #require(replica.topology.members.last).id))
         replica.request("k", client: 2, timeoutMs: 1000)
-        #expect(replica.replies.last == .error("CLUSTERDOWN somebody else is here"))
+        #expect(replica.replies.last == .error("CLUSTERDOWN", .notDone, "somebody else is here"))
     }
 }

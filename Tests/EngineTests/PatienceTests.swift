@@ -106,7 +106,10 @@ import Testing
         var replica = try Replica()
         replica.request("k", timeoutMs: 100)
         replica.wait(ms: 120)
-        #expect(replica.replies == [.error("OVERLOADED the disk has not answered in 110 ms")])
+        #expect(
+            replica.replies == [
+                .error("OVERLOADED the disk has not answered in 110 ms [outcome=not-done]")
+            ])
         replica.load()
         #expect(replica.replies.count == 1)
     }

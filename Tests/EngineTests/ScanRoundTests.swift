@@ -79,7 +79,7 @@ import Testing
         #expect(apply(.told(.unreadable, by: nodes[0]), &round) == [.end(.unreadable)])
         #expect(apply(.told(.page(page(keys)), by: nodes[1]), &round) == [])
         var hopeless = twoOf([nodes[0]])
-        let text = "NOQUORUM 1 of 2 replicas of these keys can be reached"
+        let text = "NOQUORUM 1 of 2 replicas of these keys can be reached [outcome=not-done]"
         #expect(begin(&hopeless) == [.end(.failed(.error(text)))])
     }
 

@@ -106,7 +106,9 @@ import Testing
         replica.commit()
         replica.request(other, .get, timeoutMs: 1000)
         replica.refuseHintLoads()
-        #expect(replica.replies.last == .error("OVERLOADED too many reads wait for the disk"))
+        #expect(
+            replica.replies.last
+                == .error("OVERLOADED", .notDone, "too many reads wait for the disk"))
         #expect(replica.plane.parkedCount == 0)
     }
 

@@ -28,10 +28,8 @@ import Testing
     }
 
     @Test(arguments: [
-        "OVERLOADED 4 requests are under way on this shard",
-        "NOQUORUM 1 of 2 replicas can be reached", "TRYAGAIN the cluster's topology is changing",
-        "DISKFULL the disk is nearly full: reads and deletes go on, writes wait",
-        "CLOCK this node's clock is off", "ERR value is not an integer or out of range",
+        "NOQUORUM 1 of 2 replicas can be reached [outcome=not-done]",
+        "ERR value is not an integer or out of range",
     ])
     func `what was refused has no effect`(text: String) {
         let history = PlainHistory(("SET k 1", .error(text)), ("GET k", .text("1")))
@@ -40,8 +38,8 @@ import Testing
     }
 
     @Test(arguments: [
-        nil, "NOQUORUM 1 of 2 replicas answered in 1000 ms",
-        "TRYAGAIN keys were moved or flushed while the command ran",
+        nil, "NOQUORUM 1 of 2 replicas answered in 1000 ms [outcome=unknown]",
+        "ERR the command was carried out in part: OVERLOADED why [outcome=partly-done]",
     ])
     func `what is unknown may happen once, at any time, or never`(text: String?) {
         let unknown = text.map { CommandRecord.Answer.error($0) }

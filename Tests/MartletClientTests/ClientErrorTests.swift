@@ -1,4 +1,3 @@
-import Foundation
 import MartletRESP
 import Testing
 
@@ -51,23 +50,13 @@ import Testing
         #expect("\(judge("BUSYKEY there"))" == "BUSYKEY there")
     }
 
-    /// They are the nodes' words: whoever changes them there has to know that clients go by them.
-    @Test func `the words that decide are words of the nodes`() throws {
-        let sources = URL(filePath: #filePath).deletingLastPathComponent()
-            .deletingLastPathComponent().deletingLastPathComponent().appending(path: "Sources")
-        var text = ""
-        for folder in ["Engine", "Server", "Commands"] {
-            let files = FileManager.default.enumerator(
-                at: sources.appending(path: folder), includingPropertiesForKeys: nil)
-            while let file = files?.nextObject() as? URL {
-                guard file.pathExtension == "swift" else { continue }
-                text += try String(contentsOf: file, encoding: .utf8)
-            }
-        }
-        for words in ErrorLine.refusals + [
-            ErrorLine.partly, ErrorLine.late, ClientError.replyDropped,
-        ] {
-            #expect(text.contains(words), "no node says '\(words)' any more")
-        }
+    @Test func `the token decides, and is no part of the message`() {
+        #expect(
+            judge("TRYAGAIN why [outcome=not-done]")
+                == ClientError(.tryAgain, "why", .notDone, isRetryable: true))
+        #expect(judge("CLOCK why [outcome=unknown]") == ClientError(.clock, "why", .unknown))
+        #expect(judge("ERR why [outcome=done]") == ClientError(.invalid, "why", .done))
+        let partly = judge(ErrorLine("ERR", .partlyDone, "why").text)
+        #expect(partly.isPartlyDone && partly.outcome == .unknown && !partly.isRetryable)
     }
 }

@@ -40,6 +40,7 @@ extension Reply {
             try await Martlet(carrier: recorder).transaction(.incr("a"), .incr("b"))
         }
         #expect(error?.outcome == .unknown && error?.isRetryable == false)
+        #expect(error?.isPartlyDone == true)
         #expect(recorder.allTexts == ["MULTI", "INCRBY a 1", "INCRBY b 1", "EXEC"])
     }
 

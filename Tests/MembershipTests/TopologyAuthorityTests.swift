@@ -140,7 +140,8 @@ import Testing
                 == .refuse(
                     Self.id,
                     reason:
-                        "node 3 did not answer: a change that moves partitions needs all members"
+                        "node 3 did not answer: a change that moves partitions needs all members",
+                    isFinal: false
                 ))
         #expect(authority.topology.epoch == 3)
     }

@@ -147,7 +147,8 @@ extension ProcessTests {
             #expect(
                 try client.run("FLUSHALL").text?.hasSuffix(
                     "no majority of the voters can be reached: 1 of 2; "
-                        + "the topology cannot change now, data is served as before") == true)
+                        + "the topology cannot change now, data is served as before "
+                        + "[outcome=unknown]") == true)
         }
 
         @Test func `READONLY and READWRITE change nothing`() throws {

@@ -32,6 +32,7 @@ internal import MartletPlacement
 ///                          (varint each)
 ///     21 inquiry           as 22, of releases that split no partitions; read and not sent
 ///     22 inquiry           how far is moving partitions? Who answers can read all plans
+///     40, 41               taken by the server's `DrainSignal`
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)

@@ -357,7 +357,9 @@ struct ForwardCoordinator: Sendable {
     private mutating func end(_ id: UInt64, _ scope: inout Scope) -> ForwardFlight? {
         guard let flight = flights.remove(id) else { return nil }
         forgetPending(of: flight, &scope)
-        scope.reject(flight.arrival.request, since: flight.arrival.atNs)
+        scope.reject(
+            flight.arrival.request, since: flight.arrival.atNs,
+            mayHaveRun: flight.isLost || flight.last != nil)
         return flight
     }
 
@@ -376,9 +378,9 @@ struct ForwardCoordinator: Sendable {
         var parser = ReplyParser()
         parser.append(bytes)
         if case .reply(let reply) = parser.next() {
-            scope.respond(to: origin, reply)
+            scope.respond(to: origin, reply.withOutcomes)
         } else {
-            scope.respond(to: origin, .error("ERR a peer's answer was malformed"))
+            scope.respond(to: origin, .error("ERR", .unknown, "a peer's answer was malformed"))
         }
         leaveLane(id, flight, answeredBy: node, &scope)
     }
@@ -438,8 +440,8 @@ struct ForwardCoordinator: Sendable {
         lanes.update(name) { lane in lane.refused.removeAll { $0 == id } }
         scope.counters.overloads += 1
         let text =
-            "OVERLOADED the command was not carried out, and those after it may have been"
-        scope.respond(to: flight.arrival.request.origin, .error(text))
+            "the command was not carried out, and those after it may have been"
+        scope.respond(to: flight.arrival.request.origin, .error("OVERLOADED", .notDone, text))
     }
 
     /// A command has not run, or may run again: it is handed to the next one, once it is known what

@@ -133,10 +133,11 @@ struct ReadCoordinator: Sendable {
         _ bounded: Consistency, _ order: PlaceList, _ replicas: ReplicaSet
     ) -> Reply {
         guard 1 + order.count >= bounded.r else {
-            return .error("NOQUORUM \(1 + order.count) of \(bounded.r) replicas can be reached")
+            return .error(
+                "NOQUORUM", .notDone, "\(1 + order.count) of \(bounded.r) replicas can be reached")
         }
         let count = order.count(below: replicas.primaries) + (replicas.isHeldHere ? 1 : 0)
-        return .error("NOQUORUM \(count) of \(bounded.pr) primaries can be reached")
+        return .error("NOQUORUM", .notDone, "\(count) of \(bounded.pr) primaries can be reached")
     }
 
     /// Whom a read may ask, and how many copies it needs, the coordinator's among them.

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletObjects
+internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
@@ -182,7 +183,8 @@ extension ReadFlight {
         }
         scope.reject(
             arrival.request.origin, since: arrival.atNs, answered: shortfall.answered,
-            required: shortfall.required, shortfall.kind == .primaries ? "primaries" : "replicas")
+            required: shortfall.required, shortfall.kind == .primaries ? "primaries" : "replicas",
+            outcome: arrival.request.operation.kind == .read ? .notDone : .unknown)
     }
 }
 

@@ -51,8 +51,8 @@ extension Scope {
         case .client: return false
         case .peer(let link, let id): dropLate(id, link)
         case .transaction:
-            let text = "TRYAGAIN the node that handed the transaction over has given it up"
-            respond(to: request.origin, .error(text))
+            let text = "the node that handed the transaction over has given it up"
+            respond(to: request.origin, .error("TRYAGAIN", .notDone, text))
         }
         return true
     }

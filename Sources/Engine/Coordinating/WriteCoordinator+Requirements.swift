@@ -36,8 +36,8 @@ extension WriteCoordinator {
         }
         scope.counters.quorumFailures += 1
         let text =
-            "NOQUORUM \(shortfall.stored) of \(shortfall.required) \(shortfall.noun) can be reached"
-        scope.respond(to: request.origin, .error(text))
+            "\(shortfall.stored) of \(shortfall.required) \(shortfall.noun) can be reached"
+        scope.respond(to: request.origin, .error("NOQUORUM", .notDone, text))
         return true
     }
 }

@@ -281,7 +281,8 @@ struct WriteCoordinator: Sendable {
             for follower in write.followers {
                 scope.reject(
                     follower.arrival.request.origin, since: follower.arrival.atNs,
-                    answered: shortfall.stored, required: shortfall.required, shortfall.noun)
+                    answered: shortfall.stored, required: shortfall.required, shortfall.noun,
+                    outcome: follower.arrival.request.operation.kind == .read ? .notDone : .unknown)
             }
         }
     }

@@ -3,16 +3,18 @@ internal import MartletRESP
 /// What clients are told in more than one place: stable, since they act on it.
 enum ClientError {
     static let abandoned = Reply.error(
-        "TRYAGAIN keys were moved or flushed while the command ran")
+        "TRYAGAIN", .unknown, "keys were moved or flushed while the command ran")
     static let diskFull = Reply.error(
-        "DISKFULL the disk is nearly full: reads and deletes go on, writes wait")
+        "DISKFULL", .notDone, "the disk is nearly full: reads and deletes go on, writes wait")
     static let unknownKey = Reply.error(
-        "NOQUORUM no primary of the key answered, and no hint tells of it")
+        "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
     static let uncovered = Reply.error(
-        "NOQUORUM no primary of the key answered: deletions and deadlines need one")
+        "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
     static let notRemoved = Reply.error(
-        "NOQUORUM the write was made, beside something that could not be removed")
-    static let tooManyLoads = Reply.error("OVERLOADED too many keys wait for the disk")
-    static let diskBehind = Reply.error("OVERLOADED the disk is too far behind to read more")
-    static let tooManyReads = Reply.error("OVERLOADED too many reads wait for the disk")
+        "NOQUORUM", .unknown, "the write was made, beside something that could not be removed")
+    static let tooManyLoads = Reply.error("OVERLOADED", .notDone, "too many keys wait for the disk")
+    static let diskBehind = Reply.error(
+        "OVERLOADED", .notDone, "the disk is too far behind to read more")
+    static let tooManyReads = Reply.error(
+        "OVERLOADED", .notDone, "too many reads wait for the disk")
 }

@@ -51,6 +51,9 @@ extension DataPlane {
     /// Requests that wait for replicas, for the disk's sake, or for others.
     public var inFlightCount: Int { intake.waitingCount }
 
+    /// Whether any command or transaction is being coordinated or forwarded here.
+    public var isCoordinating: Bool { intake.waitingCount > 0 || !intake.transactions.isEmpty }
+
     /// Requests under way that write, or may. Looks at all of them.
     public var writesInFlightCount: Int { intake.writesCount }
 

@@ -131,8 +131,8 @@ extension DataPlane {
         scope.counters.lateDrops += 1
         let nowNs = scope.now.monotonicNs
         let ms = (nowNs - min(waiter.sinceNs, nowNs)) / 1_000_000
-        let text = "OVERLOADED the disk has not answered in \(ms) ms"
-        turnAway(waiter.event, .error(text), .late)
+        let text = "the disk has not answered in \(ms) ms"
+        turnAway(waiter.event, .error("OVERLOADED", .notDone, text), .late)
     }
 
     /// Ends what cannot be done: clients are told so in words, and peers have others to ask.
@@ -205,8 +205,8 @@ extension DataPlane {
     ) {
         for waiter in waiters {
             guard case .request(let request) = waiter.event, case .client = request.origin else {
-                let text = "NOQUORUM this replica's copy cannot be read"
-                turnAway(waiter.event, .error(text), waiter.event.unreadable)
+                let text = "this replica's copy cannot be read"
+                turnAway(waiter.event, .error("NOQUORUM", .notDone, text), waiter.event.unreadable)
                 continue
             }
             scope.answerUnread(request, object, answered: answered)

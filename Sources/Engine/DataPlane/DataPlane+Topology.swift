@@ -45,7 +45,7 @@ extension DataPlane {
 
     /// This node must not serve. What is under way is not acknowledged either.
     mutating func suspend(_ reason: String) {
-        let refusal = Reply.error("CLUSTERDOWN \(reason)")
+        let refusal = Reply.error("CLUSTERDOWN", .notDone, "\(reason)")
         intake.suspend(refusal)
         for arrival in interrupt(scope.routing.wholeChange) {
             scope.refuse(arrival.request, refusal, .epoch)

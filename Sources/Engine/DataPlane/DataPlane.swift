@@ -82,6 +82,7 @@ public struct DataPlane: Sendable {
             scope.dots.moveHorizon(
                 pastEpochMs: upToMs, hasForgotten: true, now, into: &scope.effects)
         case .leaving: intake.isLeaving = true
+        case .peerDraining(let node): scope.routing.setReachable(node, false)
         case .writesHeld(let areHeld): intake.areWritesHeld = areHeld
         case .epochCeilingRaised(let ceilingMs): scope.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow): scope.isSpaceLow = isLow

@@ -110,30 +110,34 @@ struct Scope: Sendable {
         return ClientError.abandoned
     }
 
-    /// Tells the client how many replicas had answered. The command may still take effect.
+    /// Tells the client how many replicas had answered.
+    ///
+    /// - Parameter outcome: never `notDone` for a write that a peer has forwarded. A peer of
+    ///   release fe9185f passes this error on for a whole `MSET`, also after writing other keys.
     mutating func reject(
         _ origin: Request.Origin, since startedNs: UInt64, answered: Int, required: Int,
-        _ noun: String = "replicas"
+        _ noun: String = "replicas", outcome: ErrorOutcome = .unknown
     ) {
         counters.quorumFailures += 1
         let ms = (now.monotonicNs - startedNs) / 1_000_000
-        let text = "NOQUORUM \(answered) of \(required) \(noun) answered in \(ms) ms"
-        respond(to: origin, .error(text))
+        let text = "\(answered) of \(required) \(noun) answered in \(ms) ms"
+        respond(to: origin, .error("NOQUORUM", outcome, text))
     }
 
     /// The same for a command that nobody was asked about.
-    mutating func reject(_ request: Request, since startedNs: UInt64) {
+    mutating func reject(_ request: Request, since startedNs: UInt64, mayHaveRun: Bool = true) {
         let isRead = request.operation.kind == .read
         reject(
             request.origin, since: startedNs, answered: 0,
-            required: isRead ? request.consistency.r : request.consistency.w)
+            required: isRead ? request.consistency.r : request.consistency.w,
+            outcome: isRead || !mayHaveRun ? .notDone : .unknown)
     }
 
     /// So much is under way that nothing is begun.
     mutating func turnAway(_ request: Request) {
         counters.overloads += 1
-        let text = "OVERLOADED \(inFlightCount) requests are under way on this shard"
-        respond(to: request.origin, .error(text))
+        let text = "\(inFlightCount) requests are under way on this shard"
+        respond(to: request.origin, .error("OVERLOADED", .notDone, text))
     }
 
     /// Refuses a command that was not begun: a node that handed it over has other replicas to ask.

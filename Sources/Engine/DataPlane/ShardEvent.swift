@@ -36,6 +36,9 @@ public enum ShardEvent: Sendable {
     case forgotten(upToMs: UInt64)
     /// The node will end in a moment: commands of others are refused, which go elsewhere.
     case leaving
+    /// The node is shutting down. It answers what it was sent, and is sent nothing more until a new
+    /// connection to it opens.
+    case peerDraining(NodeNumber)
     /// Client writes wait while an authority asks whether the cluster is empty.
     case writesHeld(Bool)
     /// The disk holds the promise that no epoch exceeds this, in ms.

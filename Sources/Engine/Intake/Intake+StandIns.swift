@@ -19,8 +19,8 @@ extension Intake {
         }
         guard !wasHandedOver else {
             // It came from a node with another topology; that node must learn ours first.
-            let text = "TRYAGAIN the cluster's topology is changing"
-            return scope.refuse(request, .error(text), .epoch)
+            let text = "the cluster's topology is changing"
+            return scope.refuse(request, .error("TRYAGAIN", .notDone, text), .epoch)
         }
         guard !scope.isFull else { return scope.turnAway(request) }
         forward(request, &scope)
@@ -33,8 +33,8 @@ extension Intake {
     ) {
         let wasHandedOver = request.arguments.isEmpty
         guard !wasHandedOver, scope.routing.canReachPrimary(of: replicas) else {
-            let text = "NOQUORUM this replica is unverified until it is compared with the others"
-            return scope.refuse(request, .error(text), .unreadable)
+            let text = "this replica is unverified until it is compared with the others"
+            return scope.refuse(request, .error("NOQUORUM", .notDone, text), .unreadable)
         }
         guard !scope.isFull else { return scope.turnAway(request) }
         forwardUntilVerified(request, &scope)

@@ -13,7 +13,7 @@ internal import MartletRecords
 struct Intake: Sendable {
     /// Stable, since clients act on it.
     private static let loopBehind = Reply.error(
-        "OVERLOADED this shard is too far behind to begin more")
+        "OVERLOADED", .notDone, "this shard is too far behind to begin more")
 
     var coordinator: Coordinator
     private(set) var forwards = ForwardCoordinator()
@@ -119,8 +119,8 @@ struct Intake: Sendable {
             return true
         }
         guard areWritesHeld, request.operation.kind != .read else { return false }
-        let text = "TRYAGAIN members are changing; writes are held for a moment"
-        scope.respond(to: request.origin, .error(text))
+        let text = "members are changing; writes are held for a moment"
+        scope.respond(to: request.origin, .error("TRYAGAIN", .notDone, text))
         return true
     }
 
@@ -176,8 +176,8 @@ struct Intake: Sendable {
     @inline(never)
     func refuseForClock(_ request: Request, _ scope: inout Scope) {
         scope.counters.clockRefusals += 1
-        let text = "CLOCK \(clockJudgement.defect ?? ""): it does not coordinate"
-        scope.refuse(request, .error(text), .clock)
+        let text = "\(clockJudgement.defect ?? ""): it does not coordinate"
+        scope.refuse(request, .error("CLOCK", .notDone, text), .clock)
     }
 
     /// A node has handed a command over. Each is carried out at most once, and none that its sender

@@ -5,8 +5,10 @@ public enum ScanAnswer: Sendable, Equatable {
     case page(KeyScan.Page)
     case failed(Reply)
 
-    public static let notHeld = failed(.error("TRYAGAIN the cluster's topology is changing"))
-    static let unreachable = failed(.error("NOQUORUM no replica of these keys can be reached"))
+    public static let notHeld = failed(
+        .error("TRYAGAIN", .notDone, "the cluster's topology is changing"))
+    static let unreachable = failed(
+        .error("NOQUORUM", .notDone, "no replica of these keys can be reached"))
     public static let unreadable = failed(
         .error("ERR too few replicas can read all of their keys; see their logs"))
 

@@ -86,8 +86,8 @@ public struct ScanRound: Sendable {
     public mutating func begin(into effects: inout [Effect]) {
         guard let short = hopeless else { return ask(into: &effects) }
         let count = short.count(among: untried)
-        let text = "NOQUORUM \(count) of \(short.needed) replicas of these keys can be reached"
-        end(count == 0 ? .unreachable : .failed(.error(text)), into: &effects)
+        let text = "\(count) of \(short.needed) replicas of these keys can be reached"
+        end(count == 0 ? .unreachable : .failed(.error("NOQUORUM", .notDone, text)), into: &effects)
     }
 
     public mutating func apply(_ event: Event, into effects: inout [Effect]) {
@@ -133,7 +133,7 @@ public struct ScanRound: Sendable {
             merged = Self.merge(pages, of: scan, shares: answered.compactMap { shares[$0] })
             look(into: &effects)
         } else if hopeless != nil {
-            let few = Reply.error("NOQUORUM too few replicas of these keys answered")
+            let few = Reply.error("NOQUORUM", .notDone, "too few replicas of these keys answered")
             end(.failed(failure ?? few), into: &effects)
         } else {
             ask(into: &effects)

@@ -175,10 +175,11 @@ extension Scope {
         }
         counters.quorumFailures += 1
         let required = isRead ? bounded.r : bounded.w
-        let reason =
+        let (code, reason) =
             answered < required
-            ? "NOQUORUM \(answered) of \(required) replicas answered"
-            : "TRYAGAIN too few replicas answered"
-        respond(to: request.origin, .error(reason + ": this node's copy cannot be read"))
+            ? ("NOQUORUM", "\(answered) of \(required) replicas answered")
+            : ("TRYAGAIN", "too few replicas answered")
+        let text = reason + ": this node's copy cannot be read"
+        respond(to: request.origin, .error(code, .notDone, text))
     }
 }

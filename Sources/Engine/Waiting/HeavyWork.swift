@@ -127,8 +127,8 @@ struct HeavyWork: Sendable {
     private func end(_ request: Request, _ scope: inout Scope) {
         if case .peer(let link, let id) = request.origin { return scope.dropLate(id, link) }
         scope.counters.overloads += 1
-        let text = "OVERLOADED commands on large values had their turn before this one"
-        scope.respond(to: request.origin, .error(text))
+        let text = "commands on large values had their turn before this one"
+        scope.respond(to: request.origin, .error("OVERLOADED", .notDone, text))
     }
 
     private mutating func popNext(

@@ -172,8 +172,8 @@ struct Standing: Sendable {
         for one in due {
             bytes -= one.request.operation.payloadSize
             scope.counters.quorumFailures += 1
-            let text = "TRYAGAIN the other members have not told yet by what they serve"
-            scope.refuse(one.request, .error(text), .late)
+            let text = "the other members have not told yet by what they serve"
+            scope.refuse(one.request, .error("TRYAGAIN", .notDone, text), .late)
         }
     }
 }

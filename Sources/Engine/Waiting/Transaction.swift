@@ -31,7 +31,7 @@ struct Transaction: Sendable {
     /// though it was done: peers take frames of so much, and the client its share of memory.
     static let repliesBytesMax = 48 << 20
     private static let repliesTooLarge = Reply.error(
-        "ERR done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
+        "ERR", .done, "done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
 
     /// Operations under way at once: a small part of what a shard takes on, so that others find
     /// room beside a transaction of any size.

@@ -92,19 +92,13 @@ extension CommandRecord.Outcome {
         self = Self.saysNothingBegan(text) ? .refused : .unknown
     }
 
+    /// The rule that the manual gives to clients, so that histories check what errors promise.
     private static func saysNothingBegan(_ text: String) -> Bool {
-        let code = text.prefix { $0 != " " }
-        // It was carried out, and whether the disk has it nobody knows.
-        guard !text.hasSuffix("could not be stored in time") else { return false }
-        switch code {
-        case "NOQUORUM":
-            // It had the numbers asked for and nobody who knows, or never sent anything.
-            return text.hasSuffix("can be reached") || text.hasPrefix("NOQUORUM no primary")
-        case "OVERLOADED":
-            return !text.hasPrefix("OVERLOADED the disk has not answered")
-        case "TRYAGAIN": return !text.contains("while the command ran")
-        default: return true
+        let words = text.split(separator: " ")
+        guard let token = words.last(where: { $0.hasPrefix("[outcome=") }) else {
+            return ["ERR", "BUSYKEY", "EXECABORT"].contains(words.first)
         }
+        return token == "[outcome=not-done]"
     }
 }
 

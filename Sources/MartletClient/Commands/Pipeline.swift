@@ -158,11 +158,15 @@ public struct Pipeline: Sendable {
         guard let place = errors.firstIndex(where: { $0 != nil }), let first = errors[place]
         else { return nil }
         let writes = zip(steps, errors).filter { !$0.0.isRead }.map { $0.1?.outcome ?? .done }
-        let outcome: ClientError.Outcome =
-            writes.allSatisfy { $0 == .notDone }
-            ? .notDone : writes.allSatisfy { $0 == .done } ? .done : .unknown
+        let message = "command \(place + 1) of \(count): \(first.message)"
+        if errors.contains(where: { $0?.isPartlyDone ?? false })
+            || writes.contains(.done) && writes.contains(.notDone)
+        {
+            return .partlyDone(first.code, message)
+        }
+        let outcome = writes.contains(.unknown) ? .unknown : writes.first ?? .notDone
         return ClientError(
-            first.code, "command \(place + 1) of \(count): \(first.message)", outcome,
+            first.code, message, outcome,
             isRetryable: outcome == .notDone && errors.allSatisfy { $0?.isRetryable ?? true })
     }
 

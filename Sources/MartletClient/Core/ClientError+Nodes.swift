@@ -7,15 +7,14 @@ extension ClientError {
     init(node text: String, isRead: Bool) {
         let line = ErrorLine(text)
         let code = Code(rawValue: line.code)
-        var outcome: Outcome = isRead || line.saysNothingWasDone ? .notDone : .unknown
-        if !isRead, text.hasPrefix(Self.replyDropped) { outcome = .done }
-        self.init(
-            code, line.message, outcome,
-            isRetryable: outcome == .notDone && Self.transientCodes.contains(code))
+        switch isRead ? .notDone : line.outcome {
+        case .notDone:
+            self.init(code, line.message, .notDone, isRetryable: Self.transientCodes.contains(code))
+        case .done: self.init(code, line.message, .done)
+        case .partlyDone: self = .partlyDone(code, line.message)
+        case .unknown: self.init(code, line.message, .unknown)
+        }
     }
-
-    /// How a node answers a command of a transaction whose reply was too large to keep.
-    static let replyDropped = "ERR done, but"
 
     /// What passes by itself, or is not so at another node.
     private static let transientCodes: [Code] = [

@@ -56,13 +56,16 @@ struct Link: Sendable {
     /// Nodes say after a second that they cannot answer, see `request-timeout-ms`.
     private static let patienceMinNs: UInt64 = 5_000_000_000
 
+    private static let drainMessage = "the node is shutting down"
+
     let endpoint: Endpoint
     let lane: Lane
     /// Who uses an exclusive connection; nil while it is free.
     var lease: Lease.ID?
     /// See `Lease.consistency`.
     var consistency: [[UInt8]] = []
-    /// The node has rejected a request as malformed or too large, and executes nothing after it.
+    /// The node executes nothing more on this connection: it is shutting down, or has rejected a
+    /// request as malformed or too large.
     private(set) var hasStoppedReading = false
     /// Its node's place in the slot table; nil when that does not have it.
     var node: Int?
@@ -163,6 +166,9 @@ struct Link: Sendable {
                 guard partSize <= Self.replySizeMax else { throw Self.failure("endless reply") }
                 return
             case .failed(let reason): throw Self.failure(reason)
+            case .reply(.push(let words)) where words.first == .bulk("draining"):
+                noteDrain(into: &replies)
+                throw ClientError(.disconnected, Self.drainMessage, .notDone)
             case .reply(.push(let words)):
                 partSize = 0
                 if words.first == .bulk("ring") { replies.append((.ringChange, .null)) }
@@ -191,6 +197,16 @@ struct Link: Sendable {
                 replies.append((next.recipient, reply))
             }
         }
+    }
+
+    /// The node has answered all that it has executed. A pipeline may end in the middle.
+    private mutating func noteDrain(into replies: inout [(Recipient, MartletRESP.Reply)]) {
+        hasStoppedReading = true
+        guard !gathered.isEmpty, let next = expectations.popFirst(), let count = next.pipelined
+        else { return }
+        let refusal = MartletRESP.Reply.error("CLUSTERDOWN", .notDone, Self.drainMessage)
+        let rest = repeatElement(refusal, count: count - gathered.count)
+        replies.append((next.recipient, .array(gathered + rest)))
     }
 
     /// Answers the call that has exceeded a limit of the node's parser. The node closes the

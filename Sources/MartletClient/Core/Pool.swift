@@ -18,9 +18,9 @@ struct Pool: Sendable {
         var greeting: [[UInt8]] = []
         /// Whether the slot table is asked for at all; without it calls go to the seeds.
         var followsRing = true
-        /// Whether nodes are to tell when it has changed.
-        var watchesRing = false
-        /// How old it may get where none does.
+        /// Whether nodes are to tell when it has changed, and when they shut down.
+        var wantsPushes = false
+        /// How old the table may get where none does.
         var refreshNs: UInt64 = 30_000_000_000
         /// After so long without work a connection is asked whether it lives; nil for never.
         var checkNs: UInt64?
@@ -306,8 +306,8 @@ struct Pool: Sendable {
     private mutating func noteReady(_ index: Int, _ scope: inout Scope) {
         if links[index].lane == .main {
             scope.effects.append(.tell(.connected(node: links[index].endpoint.description)))
-            if settings.watchesRing { ask(["RINGWATCH"], .check, over: index, &scope) }
         }
+        if settings.wantsPushes { ask(["RINGWATCH"], .check, over: index, &scope) }
         if case .zoneFirst = settings.balancing, links[index].lane != .exclusive {
             ask(["CONFIG", "GET", "zone"], .zone, over: index, &scope)
         }

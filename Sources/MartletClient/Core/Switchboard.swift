@@ -278,7 +278,7 @@ struct Switchboard: Sendable {
         var replies: [(CallID, MartletRESP.Reply)] = []
         let loss = pool.received(connection, bytes, &scope, replies: &replies)
         for (id, reply) in replies {
-            guard case .error(let text) = reply else {
+            guard case .error(let text) = cutShort(reply, of: id) ?? reply else {
                 // The first answer counts, whichever attempt it is of.
                 answer(id, .success(reply))
                 continue
@@ -287,6 +287,17 @@ struct Switchboard: Sendable {
             fail(id, on: connection, ClientError(node: text, isRead: call.command.isRead))
         }
         if let loss { noteLoss(loss) }
+    }
+
+    /// The last reply to a pipeline of reads, if the node has stopped serving half way. Such a
+    /// pipeline is repeated as a whole.
+    private func cutShort(_ reply: MartletRESP.Reply, of id: CallID) -> MartletRESP.Reply? {
+        guard case .array(let parts) = reply, let last = parts.last,
+            last.errorLine?.code == ClientError.Code.clusterDown.rawValue,
+            let command = calls[id]?.command, command.pipelined != nil, command.isRead,
+            command.lease == nil
+        else { return nil }
+        return last
     }
 
     private mutating func noteLoss(_ loss: Pool.Loss) {

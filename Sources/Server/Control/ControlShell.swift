@@ -176,6 +176,14 @@ final class ControlShell {
 
     func heard(epoch: UInt64, from node: NodeNumber) { apply(.heard(epoch: epoch, from: node)) }
 
+    /// Asks another voter to lead, if this node does. Returns whether a successor is still to be
+    /// expected; to be repeated until then, since none may have caught up yet.
+    func transferLeadership() -> Bool {
+        apply(.leaving)
+        let status = consensus
+        return status.votersHeard > 1 && (status.leader ?? host.number) == host.number
+    }
+
     /// Nothing is decided or adopted any more: the shards are about to go.
     func stop() {
         apply(.leaving)

@@ -12,7 +12,8 @@ extension Shard: ClientHost {
         services.mailboxes[0].send(
             .call { host in
                 host.shard?.control?.propose(.flush(stamp: stamp)) { reason in
-                    patience.end(reason.map { .error("ERR \($0)") } ?? .ok)
+                    // A leader also refuses a flush that it has made, if a member does not confirm.
+                    patience.end(reason.map { .error("ERR", .unknown, $0) } ?? .ok)
                 }
             })
     }

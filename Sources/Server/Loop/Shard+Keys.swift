@@ -12,7 +12,7 @@ internal import Synchronization
 /// What reading many keys needs: see `KeyReader`.
 extension Shard: KeyHost {
     private static let overloaded = ScanAnswer.failed(
-        .error("OVERLOADED too much work waits for the disk"))
+        .error("OVERLOADED", .notDone, "too much work waits for the disk"))
 
     var isStandingSure: Bool { dataPlane.isStandingSure(now: loop.now) }
 

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletLogging
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
@@ -119,6 +120,12 @@ extension Shard: PeerHost {
         apply(.linkClosed(node))
         peerCalls.fail(node)
         noteReachability()
+    }
+
+    func peerIsDraining(_ node: NodeNumber) {
+        apply(.peerDraining(node))
+        guard index == 0 else { return }
+        services.log.info("a member is shutting down", ["node": .integer(Int(node.rawValue))])
     }
 
     func forget(_ link: LinkID) { peers.forget(link) }

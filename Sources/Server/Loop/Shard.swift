@@ -161,7 +161,8 @@ final class Shard {
     private func turnAway(_ request: Request) {
         guard case .client(let number) = request.origin else { return }
         clients.statistics.mailboxRefusals += 1
-        complete(number, .error("OVERLOADED too many requests wait for the shard's loop"))
+        complete(
+            number, .error("OVERLOADED", .notDone, "too many requests wait for the shard's loop"))
     }
 
     /// Brings a reply to the session, or to whoever of this shard has made the request.
@@ -525,8 +526,9 @@ final class Shard {
         let numbers = pass.giveUpReplies(since: nowNs - patienceNs)
         guard !numbers.isEmpty else { return }
         let isFull = services.storage.spaceState != .ample
-        let reason = isFull ? "DISKFULL the disk is full" : "OVERLOADED the disk lags"
-        let reply = Reply.error("\(reason): the answer could not be stored in time")
+        let (code, reason) =
+            isFull ? ("DISKFULL", "the disk is full") : ("OVERLOADED", "the disk lags")
+        let reply = Reply.error(code, .unknown, "\(reason): the answer could not be stored in time")
         for number in numbers { deliver(.reply(number, reply, after: .none)) }
     }
 

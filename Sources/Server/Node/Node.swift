@@ -25,10 +25,10 @@ public final class Node {
     private let topology: Topology
     private let consensus: RaftStored
     private let number: NodeNumber
-    private var listeners: [Confined<TCPListener>] = []
+    private var peerListener: Confined<TCPListener>?
+    private var clientListeners: [Confined<TCPListener>] = []
     private let admin: AdminPort
     private let backups: BackupKeeper
-    private let stopSignal: Semaphore
 
     /// Opens everything, joins or founds the cluster if need be, and serves.
     ///
@@ -41,6 +41,7 @@ public final class Node {
         warnOfSettings(store, log)
         let sockets = try NodeSockets(store.current, log)
         let admin = try AdminPort(on: sockets.admin, store, log)
+        Lifecycle.shared.noteStarting(log) { admin.startProgress }
         do throws(StartFailure) {
             return try Node(store, log, descriptors, sockets, admin, startedNs: startedNs)
         } catch {
@@ -72,8 +73,6 @@ public final class Node {
         let past = try Self.readPast(facts, storage, log)
         let description = Self.describe(configuration, sockets, id: past.nodeID)
         admin.note(.joining)
-        let stopSignal = Semaphore()
-        self.stopSignal = stopSignal
         let grown: Topology?
         do throws(StartFailure) {
             grown = try Self.findGrownCluster(past, configuration, sockets, description, log)
@@ -87,7 +86,7 @@ public final class Node {
                 PeerAddresses(
                     own: number, at: description.addresses,
                     seeds: configuration.join.map(\.description)), startedNs: startedNs
-            ) { stopSignal.signal() }
+            ) { Lifecycle.shared.requestStop() }
         } catch {
             Self.abandon(storage, facts, past, log)
             throw error
@@ -115,21 +114,17 @@ public final class Node {
     /// Serves until SIGTERM, SIGINT or SHUTDOWN, then ends in order.
     public func run() {
         announce()
-        stopSignal.wait()
+        Lifecycle.shared.serve()
         stop()
     }
 
     // MARK: Starting
 
-    /// A terminal that is closed ends no server, hence the third one.
+    /// A terminal that is closed ends no server.
     private func watchSignals() {
-        let stopSignal = stopSignal
         let log = log
         let loop = services.hosts[0].loop
         loop.perform {
-            for signal in [Signal.terminate, .interrupt] {
-                _ = SignalWatcher(signal, loop: loop) { stopSignal.signal() }
-            }
             _ = SignalWatcher(.hangUp, loop: loop) {
                 log.info("hang-up ignored: settings are changed by CONFIG SET", [:])
             }
@@ -256,7 +251,7 @@ public final class Node {
 
     private func startPeers() throws(StartFailure) {
         do throws(PlatformError) {
-            try accept(sockets.peers) { accepted in
+            peerListener = try accept(sockets.peers) { accepted in
                 { $0.peers.accept(accepted, $0, $0.services) }
             }
             admin.serve(NodeAdmin(services, number: number, backups))
@@ -271,10 +266,11 @@ public final class Node {
             services.clock.awaitSettled()
             let services = services
             for socket in sockets.clients {
-                try accept(socket) { accepted in
+                let listener = try accept(socket) { accepted in
                     guard let seat = services.seat(for: accepted) else { return nil }
                     return { $0.clients.sessions.accept(accepted, seat, desk: $0.clients) }
                 }
+                clientListeners.append(listener)
             }
             services.reachability.beginTakingClients()
         } catch {
@@ -314,10 +310,10 @@ public final class Node {
     private func accept(
         _ socket: ListeningSocket,
         _ admit: @escaping @Sendable (AcceptedSocket) -> (@Sendable (Shard) -> Void)?
-    ) throws(PlatformError) {
+    ) throws(PlatformError) -> Confined<TCPListener> {
         let services = services
         let loop = services.hosts[0].loop
-        let listener = try loop.perform { () throws(PlatformError) in
+        return try loop.perform { () throws(PlatformError) in
             var next = 0
             let listener = try TCPListener(socket, loop: loop) { accepted in
                 guard let serve = admit(accepted) else { return }
@@ -327,7 +323,6 @@ public final class Node {
             }
             return Confined(listener, to: loop)
         }
-        listeners.append(listener)
     }
 
     private func announce() {
@@ -353,29 +348,27 @@ public final class Node {
 
     // MARK: Stopping
 
-    /// How long other nodes' commands are refused, and those under way go on, before the end.
-    private static let leavingMs: UInt32 = 100
-
-    /// Lets other nodes send their commands elsewhere before the connections break: of those under
-    /// way nobody could tell then whether they took effect.
-    private func leave() {
-        guard topology.members.count > 1 else { return }
+    /// The peer and admin ports stay open meanwhile: /ready has to say 503.
+    private func drain() {
+        let timeoutMs = UInt64(services.configuration.current.drainTimeoutMs)
+        Lifecycle.shared.noteDraining(timeoutMs: timeoutMs)
         for host in services.hosts {
-            host.loop.perform { host.assumeIsolated { $0.shard?.apply(.leaving) } }
+            host.loop.perform { host.assumeIsolated { $0.shard?.clients.beginDrain() } }
         }
-        SystemClock.sleep(ms: Self.leavingMs)
+        for socket in sockets.clients { socket.removeFile() }
+        for listener in clientListeners {
+            services.hosts[0].loop.perform { listener.value.finish() }
+        }
+        if timeoutMs > 0 { Drain(services: services, timeoutMs: timeoutMs).run() }
     }
 
     private func stop() {
-        log.info("stopping", [:])
         services.reachability.stop()
-        leave()
+        log.info("stopping", [:])
+        drain()
         admin.stop()
         backups.shutdown()
-        for listener in listeners {
-            services.hosts[0].loop.perform { listener.value.close() }
-        }
-        for socket in sockets.clients { socket.removeFile() }
+        if let peerListener { services.hosts[0].loop.perform { peerListener.value.close() } }
         var horizonMs: UInt64 = 0
         for host in services.hosts {
             let (reachedMs, ownMs): (UInt64, UInt64) = host.loop.perform {

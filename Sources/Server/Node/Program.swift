@@ -7,6 +7,7 @@ internal import MartletSettings
 public enum Program {
     /// Runs and ends the process: 0 after an orderly end, 1 when something is in the way.
     public static func run(_ arguments: [String]) -> Never {
+        Lifecycle.shared.begin()
         do {
             switch try Invocation.parse(arguments, environment: ProgramEnvironment.all) {
             case .show(let text): StandardOutput.write(text)
@@ -19,6 +20,7 @@ public enum Program {
         } catch let error as ConfigurationError {
             fail(error.description)
         } catch let error as StartFailure {
+            if error.isInterruption { Lifecycle.shared.exitBeforeServing() }
             fail(error.description)
         } catch {
             fail("\(error)")

@@ -23,6 +23,8 @@ final class JoinClient: StreamHandler {
         case told(Topology)
         /// The cluster has decided against it; trying again changes nothing by itself.
         case refused(String)
+        /// The cluster cannot decide now, or a member is silent: asking again may help.
+        case deferred(String)
         /// The node there has no cluster, and looks for one too.
         case new
         /// The machine is there, but nothing listens.
@@ -197,7 +199,7 @@ final class JoinClient: StreamHandler {
         switch message {
         case .accepted(_, let topology), .topology(let topology): finish(.told(topology))
         case .refused(_, let reason, let isFinal):
-            finish(isFinal ? .refused(reason) : .failed(reason))
+            finish(isFinal ? .refused(reason) : .deferred(reason))
         case .joinRequest, .propose, .prepare, .prepared, .release, .adopted, .fetch,
             .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress:
             finish(.failed("its answer makes no sense"))

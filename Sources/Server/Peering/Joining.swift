@@ -15,28 +15,13 @@ struct Joining {
         case ifAllAreNew
     }
 
-    /// Decides whether to ask again after a refusal that the leader calls final.
-    ///
-    /// When nodes start together, one may be refused because another has just joined and does not
-    /// answer yet. Only the text identifies that refusal. The retries are few, because the members
-    /// hold writes during each attempt.
-    struct Refusals {
-        private var retriesLeft = 4
-
-        mutating func shouldRetry(_ reason: String) -> Bool {
-            guard retriesLeft > 0, reason.hasSuffix("moves partitions needs all members") else {
-                return false
-            }
-            retriesLeft -= 1
-            return true
-        }
-    }
-
     /// Seeds may start at the same time as this node; after so long without an answer from any of
     /// them the operator should know.
     private static let patienceNs: UInt64 = 60_000_000_000
     private static let pauseMs: UInt32 = 250
-    private static let retryPauseMs: UInt32 = 1000
+    /// The pause after a temporary refusal doubles up to this, since members may hold writes during
+    /// each attempt.
+    private static let deferralMsMax: UInt32 = 8000
     /// A seed whose name takes longer to resolve is asked in a later round.
     private static let lookupMsMax: UInt64 = 1000
 
@@ -92,10 +77,11 @@ struct Joining {
         let deadlineNs = SystemClock.monotonicNs() + Self.patienceNs
         var reasons: [SocketAddress: String] = [:]
         var lastReason = ""
-        var refusals = Refusals()
+        var deferralMs = Self.pauseMs
         while SystemClock.monotonicNs() < deadlineNs {
             var mayFound = rule != .never
             for seed in seeds.members {
+                guard !Lifecycle.shared.isStopRequested else { throw .interruption }
                 let reason: String
                 let outcome = JoinClient.ask(
                     seed, to: wish, as: description, secret: secret, loop: loop,
@@ -103,11 +89,11 @@ struct Joining {
                 switch outcome {
                 case .told(let topology): return topology
                 case .refused(let words):
-                    guard refusals.shouldRetry(words) else {
-                        throw StartFailure("cannot join the cluster at \(seed): \(words)")
-                    }
+                    throw StartFailure("cannot join the cluster at \(seed): \(words)")
+                case .deferred(let words):
                     (reason, mayFound) = (words, false)
-                    Pause.milliseconds(Self.retryPauseMs)
+                    Pause.milliseconds(deferralMs)
+                    deferralMs = min(2 * deferralMs, Self.deferralMsMax)
                 case .new: reason = JoiningPort.refusal
                 case .down(let words):
                     reason = words
@@ -124,6 +110,7 @@ struct Joining {
                 }
             }
             if mayFound { return nil }
+            Lifecycle.shared.noteWaitingForMembers()
             Pause.milliseconds(Self.pauseMs)
         }
         let places = seeds.members.map(\.description).joined(separator: ", ")

@@ -39,6 +39,8 @@ final class PeerConnection: StreamHandler {
     private var seconds = 0
     /// Whether nothing is read because the disk lags.
     private var isHeld = false
+    /// The last one on this connection, in either direction.
+    private var drainSignal: DrainSignal?
 
     init?(
         id: LinkID, _ socket: AcceptedSocket, _ host: any PeerHost, _ services: any PeerServices,
@@ -73,6 +75,16 @@ final class PeerConnection: StreamHandler {
         }
         // A peer that does not read its answers gets no more of its requests read.
         if queuedBytes > PeerOutput.answerBytesMax { stream?.pauseReading() }
+    }
+
+    /// Tells a member, once, that this node is shutting down. Returns whether it has confirmed.
+    func announceDrain() -> Bool {
+        guard case .member = state else { return true }
+        if drainSignal == nil {
+            drainSignal = .notice
+            output.append(DrainSignal.notice.message)
+        }
+        return drainSignal == .confirmation
     }
 
     func close() { stream?.close() }
@@ -252,7 +264,9 @@ final class PeerConnection: StreamHandler {
             let host = host
             if let node { host.hear(messages.header, from: node) }
             while let message = try messages.next() {
-                if case .control(let bytes) = message {
+                if case .control(let bytes) = message, DrainSignal(bytes) == .confirmation {
+                    drainSignal = .confirmation
+                } else if case .control(let bytes) = message {
                     services.receiveControl(bytes, from: node, on: id)
                 } else if let node {
                     host.route(message, from: node, link: id, messages.header)

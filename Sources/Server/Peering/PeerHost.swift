@@ -20,6 +20,8 @@ protocol PeerHost: AnyObject {
     func isLinked(to node: NodeNumber) -> Bool
     /// Nobody answers any more what this shard has asked the node.
     func linkClosed(to node: NodeNumber)
+    /// The node is shutting down: this shard is to send it nothing more.
+    func peerIsDraining(_ node: NodeNumber)
     /// A connection that a peer had opened is gone.
     func forget(_ link: LinkID)
     /// What peers write piles up: they are read from again when the disk has caught up.

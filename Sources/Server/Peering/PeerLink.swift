@@ -68,6 +68,8 @@ final class PeerLink: StreamHandler {
     private var clockHeardNs: UInt64 = 0
     /// From one time to the next: clocks drift apart slowly.
     private static let clockPauseNs: UInt64 = 10_000_000
+    /// The other side is draining, and waits to hear that nothing is outstanding.
+    private var owesDrainConfirmation = false
     private(set) var backlog = PeerBacklog()
     /// Requests that were not sent, since too much waited for the peer.
     private(set) var refusedCount: UInt64 = 0
@@ -112,7 +114,21 @@ final class PeerLink: StreamHandler {
     }
 
     /// To be called every 10 ms.
-    func ticked() { backlog.tick() }
+    func ticked() {
+        backlog.tick()
+        if owesDrainConfirmation, backlog.count == 0 { confirmDrain() }
+    }
+
+    private func noteDrain() {
+        guard purpose == .requests else { return confirmDrain() }
+        host.peerIsDraining(node)
+        owesDrainConfirmation = true
+    }
+
+    private func confirmDrain() {
+        owesDrainConfirmation = false
+        output.append(DrainSignal.confirmation.message)
+    }
 
     func update(address newAddress: String) {
         guard newAddress != address else { return }
@@ -212,6 +228,7 @@ final class PeerLink: StreamHandler {
         output.stream = nil
         output.clear()
         backlog.clear()
+        owesDrainConfirmation = false
         if case .closed = state { return }
         state = .waiting
         if let error { note(error.description) }
@@ -358,7 +375,12 @@ final class PeerLink: StreamHandler {
             host.hear(messages.header, from: node)
             hear(clockNs: messages.header.clocks.monotonicNs)
             while let message = try messages.next() {
-                if message.answeredID != nil { backlog.noteAnswered() }
+                if message.answeredID != nil {
+                    backlog.noteAnswered()
+                } else if case .control(let bytes) = message, DrainSignal(bytes) == .notice {
+                    noteDrain()
+                    continue
+                }
                 host.receiveAnswer(message, from: node, messages.header)
             }
         } catch {

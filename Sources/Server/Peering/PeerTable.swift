@@ -132,6 +132,9 @@ final class PeerTable {
         for connection in accepted.values { connection.close() }
     }
 
+    /// Tells members that this node is shutting down. Returns whether all have confirmed.
+    func announceDrain() -> Bool { accepted.values.count { !$0.announceDrain() } == 0 }
+
     func forget(_ link: LinkID) { accepted[link.rawValue] = nil }
 
     /// Writes what this pass has queued, a frame a connection.

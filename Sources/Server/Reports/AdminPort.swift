@@ -39,6 +39,8 @@ final class AdminPort: Sendable {
     /// Says what the start is at.
     func note(_ step: StartingNode.Step) { start.note(step) }
 
+    var startProgress: String? { start.unreadiness }
+
     /// From now on the node answers for itself.
     func serve(_ node: any AdminBackend) { backend.withLock { $0 = node } }
 

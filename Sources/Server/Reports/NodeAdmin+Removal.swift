@@ -40,7 +40,7 @@ extension NodeAdmin {
             throw NodeServices.silent
         }
         if let reason = answer {
-            let isStuck = removal == .forget && reason.contains("no majority of the voters")
+            let isStuck = try consensus()?.leader == nil && removal == .forget
             throw .refused(
                 isStuck ? reason + ". If most are lost for good: martletctl help recover" : reason)
         }

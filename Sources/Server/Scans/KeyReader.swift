@@ -13,7 +13,7 @@ internal import MartletSettings
 /// Confined to its shard.
 final class KeyReader {
     private static let unreachable = Reply.error(
-        "NOQUORUM no replica of these keys can be reached")
+        "NOQUORUM", .notDone, "no replica of these keys can be reached")
     /// While it is not known how far the other members are.
     private static let standingPauseMs: UInt64 = 2
     /// Runs of partitions that one page goes through: most have few keys, or none.

@@ -34,6 +34,8 @@ final class ClientDesk {
     let longCommands = LongCommands()
     let turns = Turns()
     let pause = ClientPause()
+    /// The node is shutting down: see `SessionDrain`.
+    var isDraining = false
     private var lastSlotMap: SlotMap?
     private(set) lazy var pauseTimer = Timer(loop: loop) { [unowned self] in pause.end() }
 

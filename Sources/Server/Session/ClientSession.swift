@@ -59,6 +59,7 @@ final class ClientSession: StreamHandler {
     /// The words of a command that the session carries out itself, while it begins.
     var spoken: [[UInt8]] = []
     var transaction = SessionTransaction()
+    var shutdown = SessionDrain()
 
     private var seat: ClientSeat?
     var pending: PendingReplies
@@ -77,7 +78,7 @@ final class ClientSession: StreamHandler {
     private var longSinceNs: UInt64 = 0
     private let dirty: DirtySessions
     private var isProcessing = false
-    private var lastActiveNs: UInt64
+    private(set) var lastActiveNs: UInt64
     /// Seconds in which the loop ran and the client did nothing. Not what the clock says: what came
     /// while the process stood still has not been read yet.
     private var quietSeconds = 0
@@ -287,6 +288,7 @@ final class ClientSession: StreamHandler {
             return command == .exec
                 ? TransactionCommands(session: self).abort(refusal) : answer(refusal)
         }
+        if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return
         }
@@ -309,6 +311,7 @@ final class ClientSession: StreamHandler {
         guard let held = paused, !isClosing else { return }
         paused = nil
         pending.command = held.command
+        guard !desk.isDraining else { return refuseForDrain() }
         perform(held.invocation)
     }
 
@@ -392,7 +395,8 @@ final class ClientSession: StreamHandler {
 
     /// Answers a command that needs nobody else, in its turn.
     func answer(_ reply: Reply) {
-        complete(deferReply(), reply)
+        guard case .error(let text) = reply else { return complete(deferReply(), reply) }
+        complete(deferReply(), .error(ErrorLine.defusing(text)))
     }
 
     /// Keeps a place for a reply that comes later, by `complete`.

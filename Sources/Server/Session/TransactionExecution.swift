@@ -98,7 +98,8 @@ struct TransactionExecution {
         let isTooMuch = !script.isOneSlot && bytes - baseBytes + size > Self.repliesBytesMax
         if isTooMuch, !replies.isEmpty, !reply.isError {
             reply = .error(
-                "ERR done, but the replies of the transaction exceed \(Self.repliesBytesMax) bytes")
+                "ERR", .done,
+                "done, but the replies of the transaction exceed \(Self.repliesBytesMax) bytes")
         } else {
             bytes += size
         }

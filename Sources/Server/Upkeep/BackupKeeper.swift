@@ -210,6 +210,7 @@ final class BackupKeeper: Sendable {
         }
         try checkOwner(of: folder, is: node)
         guard !folder.parts.contains(where: { $0.note?.name == name }) else {
+            state.withLock { $0.report.cause = .nameTaken }
             throw .refused(reason: "\(folder.path) has a backup '\(name)' already")
         }
         let pace = Pace()
@@ -219,6 +220,7 @@ final class BackupKeeper: Sendable {
         let backup = try find(name, in: folder)
         do throws(StorageError) {
             guard services.reachability.current.topology.epoch == topology.epoch else {
+                state.withLock { $0.report.cause = .topologyChanged }
                 throw .refused(
                     reason: "members or partitions have changed meanwhile: make it again")
             }

@@ -12,7 +12,8 @@ final class RefusalChecker: Checker {
             let operation = scene.history.operation(number)
         else { return }
         // NOQUORUM 1 of 2 replicas can be reached
-        let words = text.split(separator: " ")
+        let line = ErrorLine(text)
+        let words = "\(line.code) \(line.message)".split(separator: " ")
         guard words.first == "NOQUORUM", words.count > 4 else { return }
         guard !scene.cluster.reigns.hasMoved(since: operation) else {
             return scene.excuse(self, "on its way to other replicas")

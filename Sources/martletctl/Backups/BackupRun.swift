@@ -95,10 +95,11 @@ struct BackupRun {
             }
             let made = zip(nodes, reports).filter { $0.1["state"] == "done" }.map(\.0)
             _ = carryOut(order([named, JSON.Member("drop", true)]), at: made)
-            let reasons = reports.compactMap { $0["reason"]?.string }
+            let failed = reports.filter { $0["reason"]?.string != nil }
             // Another admin has begun in the same second, or members have changed.
-            let isOfChange = reasons.allSatisfy {
-                $0.contains("make it again") || $0.contains("already") && words.name == nil
+            let isOfChange = failed.allSatisfy {
+                $0["cause"] == "topology_changed"
+                    || $0["cause"] == "name_taken" && words.name == nil
             }
             guard isOfChange, attempt < Self.attemptsMax else {
                 throw .failed("no backup was made: \(defect ?? "")")

@@ -59,6 +59,7 @@ extension CommandHandler {
         let node = desk.node
         let isAccepted = node.workers.submit { node.answer(number, work()) }
         guard !isAccepted else { return }
-        desk.sessions.complete(number, .error("OVERLOADED too much work waits for the disk"))
+        desk.sessions.complete(
+            number, .error("OVERLOADED", .notDone, "too much work waits for the disk"))
     }
 }

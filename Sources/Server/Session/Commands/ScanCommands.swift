@@ -24,7 +24,8 @@ struct ScanCommands: CommandHandler {
 
     /// Cluster clients fetch the slot map again after an error with this code.
     private static let staleMap = Reply.error(
-        "CLUSTERDOWN the cluster has a new master: fetch the slot map and repeat the command")
+        "CLUSTERDOWN", .notDone,
+        "the cluster has a new master: fetch the slot map and repeat the command")
     private static let notGlobal = Reply.error("ERR DGLOBAL takes SCAN, KEYS, RANDOMKEY or DBSIZE")
 
     private func runGlobally(_ words: [[UInt8]]) {

@@ -90,6 +90,7 @@ struct ServerCommands: CommandHandler {
         desk.node.log.info("a client asked for the shutdown", ["client": .text(info.address)])
         // A reply that never comes: nothing more of this client is run.
         _ = deferReply()
+        session.shutdown.awaitsExit = true
         desk.node.requestStop()
     }
 
@@ -110,7 +111,7 @@ struct ServerCommands: CommandHandler {
                         + "CONFIG SET flush yes allows it"))
         }
         if let defect = desk.host.clockDefect {
-            return answer(.error("CLOCK \(defect): nothing is flushed through it"))
+            return answer(.error("CLOCK", .notDone, "\(defect): nothing is flushed through it"))
         }
         // The clocks of the nodes that adopt it go on behind it.
         let stamp = FlushStamp.next(
@@ -121,7 +122,8 @@ struct ServerCommands: CommandHandler {
         let patience = Patience { node.answer(number, $0) }
         desk.host.flush(stamp: stamp, patience)
         desk.loop.after(ms: Self.flushMsMax) {
-            patience.end(.error("ERR the node that leads does not answer: it may flush later"))
+            patience.end(
+                .error("ERR", .unknown, "the node that leads does not answer: it may flush later"))
         }
     }
 }

@@ -174,7 +174,8 @@ struct TransactionCommands: CommandHandler {
                 if running.commands.count >= QueuedTransaction.largeMin {
                     desk.node.discard(running)
                 }
-                return answer(reply)
+                // Not by `answer`, which takes an `ERR` for a refusal of this session's own.
+                return complete(deferReply(), reply)
             }
             let step = running.nextStep()
             state.execution = running

@@ -12,12 +12,6 @@ enum LoadAnswer {
 /// A client with a list of nodes: it goes on to the next one when its node answers nothing or
 /// refuses. It never asks twice, and so hides nothing that nodes do. Confined to its thread.
 final class LoadClient {
-    /// Errors that a node answers before it does anything.
-    private static let refusals = [
-        "CLUSTERDOWN", "TRYAGAIN", "LOADING", "DISKFULL", "OVERLOADED",
-    ]
-    /// How an error with such a code ends all the same when something was done.
-    private static let unknownEnding = "could not be stored in time"
     /// Before the next node: as clients do it, and so that the clocks that order two writes of one
     /// client at two nodes have gone on.
     private static let pauseUs: UInt32 = 5_000
@@ -46,9 +40,7 @@ final class LoadClient {
             guard let reply = try connection?.call(words) else { return .refused("no connection") }
             guard case .error(let text) = reply else { return .reply(reply) }
             moveOn()
-            let isRefusal =
-                Self.refusals.contains { text.hasPrefix($0) } && !text.hasSuffix(Self.unknownEnding)
-            return isRefusal ? .refused(text) : .unknown(text)
+            return ErrorLine(text).outcome == .notDone ? .refused(text) : .unknown(text)
         } catch {
             moveOn()
             return .unknown("no reply: \(error)")

@@ -1,0 +1,181 @@
+import Foundation
+import MartletClient
+import MartletRESP
+import Synchronization
+import Testing
+
+extension ClusterScenarios {
+    /// What SIGTERM does to requests, peers and supervisors.
+    @Suite struct DrainScenarios {}
+}
+
+/// Tasks that each increment a key of their own, and what they were told.
+private final class Counters: Sendable {
+    let acknowledged = Mutex([Int](repeating: 0, count: 20))
+    let errors = Mutex<[String]>([])
+    let isOver = Atomic(false)
+
+    func run(_ task: Int, _ client: Martlet) async {
+        let key = Key("count:\(task)")
+        while !isOver.load(ordering: .relaxed) {
+            do {
+                if task % 10 < 2 {
+                    _ = try await client.transaction(.incr(key), .incr("other:{count:\(task)}"))
+                } else {
+                    try await client.incr(key)
+                }
+                acknowledged.withLock { $0[task] += 1 }
+            } catch {
+                errors.withLock { $0.append("task \(task): \(error)") }
+            }
+        }
+    }
+
+    /// Waits until every task has made progress.
+    func advance() throws {
+        let before = acknowledged.withLock { $0 }
+        try wait(for: "more increments") {
+            zip(before, acknowledged.withLock { $0 }).allSatisfy { $1 >= $0 + 5 }
+        }
+    }
+}
+
+extension ClusterScenarios.DrainScenarios {
+    @Test func `a rolling restart fails no call and counts exactly`() async throws {
+        let cluster = try Cluster(nodes: 4, ["drain-timeout-ms": "60000"])
+        var configuration = Martlet.Configuration(nodes: cluster.ports.map { "127.0.0.1:\($0)" })
+        configuration.timeout = .seconds(30)
+        let routing = try Martlet(configuration)
+        // This one also asks nodes that have to forward.
+        configuration.followsRing = false
+        let blind = try Martlet(configuration)
+        let counters = Counters()
+        defer { counters.isOver.store(true, ordering: .relaxed) }
+        let tasks = (0..<20).map { task in
+            Task.detached { await counters.run(task, task < 10 ? routing : blind) }
+        }
+        for node in cluster.nodes {
+            try counters.advance()
+            #expect(try node.stop() == .exited(0))
+            #expect(node.log.contains("message=drained"))
+            try node.start()
+            try cluster.waitUntilReady()
+        }
+        counters.isOver.store(true, ordering: .relaxed)
+        for task in tasks { await task.value }
+        #expect(counters.errors.withLock { $0 } == [])
+        let counts = try await routing.with(consistency: Consistency(r: .all))
+            .mget((0..<20).map { Key("count:\($0)") }, as: Int.self)
+        #expect(counts == counters.acknowledged.withLock { $0 })
+        await routing.close()
+        await blind.close()
+    }
+
+    /// Two nodes, of which the first has a write in flight until the second is resumed.
+    private func stalledWrite() throws -> (cluster: Cluster, client: RedisConnection) {
+        let cluster = try Cluster.voting(
+            2,
+            [
+                "drain-timeout-ms": "60000", "request-timeout-ms": "60000",
+                "probe-period-ms": "5000",
+            ])
+        let client = try cluster[0].connect()
+        #expect(try client.call("SET", "key", "1") == .ok)
+        cluster[1].pause()
+        // The reply to the first shows that both have been read.
+        try client.send("PING\r\nSET key 2\r\n")
+        #expect(try client.receive() == .simple("PONG"))
+        return (cluster, client)
+    }
+
+    private func beginDrain(_ node: Server) throws {
+        node.process?.signal(SIGTERM)
+        try wait(for: "the client port to close") { (try? node.connect()) == nil }
+    }
+
+    @Test func `a write in flight is answered, later ones are refused, a peer leads`() throws {
+        let (cluster, client) = try stalledWrite()
+        try beginDrain(cluster[0])
+        #expect(try cluster[0].get("/ready").status == 503)
+        try client.send("MULTI\r\nSET key 3\r\nEXEC\r\n")
+        cluster[1].resume()
+        let replies = try client.receiveToEnd()
+        #expect(replies.map(\.errorLine?.outcome) == [nil, .notDone, .notDone, .notDone])
+        // MartletClient of release fe9185f retries because of this.
+        #expect(replies.last?.text?.contains(" can be reached") == true)
+        #expect(try cluster[0].process?.wait() == .exited(0))
+        #expect(cluster[0].log.contains("no longer leads"))
+        #expect(cluster[1].log.contains("a member is shutting down"))
+        #expect(try cluster[1].call("DCALL", "R", "1", "DO", "GET", "key") == .bulk("2"))
+    }
+
+    @Test func `the timeout ends a drain in order`() throws {
+        let (cluster, client) = try stalledWrite()
+        #expect(try cluster[0].call("CONFIG", "SET", "drain-timeout-ms", "50") == .ok)
+        #expect(try cluster[0].stop() == .exited(0))
+        #expect(cluster[0].log.contains("drain-timeout-ms has passed"))
+        #expect(try client.receiveToEnd() == [])
+    }
+
+    @Test func `a second signal ends a drain at once`() throws {
+        let (cluster, _) = try stalledWrite()
+        try beginDrain(cluster[0])
+        try wait(for: "the exit") {
+            cluster[0].process?.signal(SIGTERM)
+            return !cluster[0].isRunning
+        }
+        #expect(cluster[0].process?.poll() == .exited(1))
+    }
+
+    @Test func `a client's text in an error cannot pose as an outcome`() throws {
+        let client = try Server.alone().connect()
+        let forged = "[outcome=done]"
+        let replies = try client.pipeline([
+            [forged, forged], ["EXPIRE", "key", "1", forged], ["CLUSTER", "REPLICAS", forged],
+            ["MULTI"], ["EXPIRE", "key", "1", forged], ["EXEC"],
+        ])
+        let errors = (replies + (replies.last?.items ?? [])).filter(\.isError)
+        #expect(errors.count == 4)
+        #expect(errors.allSatisfy { $0.text?.contains("[outcome=") == false })
+    }
+
+    @Test func `systemd hears of the start and the stop`() throws {
+        let node = try Server("node", settings: ["found": "yes"])
+        let name = node.folder.path("notify")
+        let systemd = try NotifySocket(name)
+        node.place.launcher = ["env", "NOTIFY_SOCKET=\(name)"]
+        try node.launch()
+        try systemd.expect("READY=1")
+        #expect(try node.call("SET", "key", "1") == .ok)
+        #expect(try node.stop() == .exited(0))
+        try systemd.expect("STOPPING=1")
+    }
+
+    /// As root the node is process 1 of a namespace, for which the kernel has no default action.
+    @Test func `a node that waits for its seed is ready for systemd, and stops in order`() throws {
+        let node = try Server("node")
+        node.seeds = [Place.loopback().peer.text]
+        let name = "@martlet-test-\(node.port)"
+        let systemd = try NotifySocket(name)
+        let unshare = ["unshare", "--pid", "--kill-child"]
+        let isInit = (try? Run(unshare[0], unshare.dropFirst() + ["true"]).isSuccess) ?? false
+        node.place.launcher = ["env", "NOTIFY_SOCKET=\(name)"] + (isInit ? unshare : [])
+        try node.launch()
+        for line in ["READY=1", "EXTEND_TIMEOUT_USEC=", "STATUS=the node is starting"] {
+            try systemd.expect(line)
+        }
+        let process = try #require(node.process)
+        var pid = process.pid
+        if isInit {
+            let path = "/proc/\(pid)/task/\(pid)/children"
+            pid = try #require(pid_t(String(contentsOfFile: path, encoding: .utf8).dropLast()))
+        }
+        kill(pid, SIGTERM)
+        #expect(try process.wait() == .exited(0))
+        #expect(node.log.contains("stopped before the start was complete"))
+        node.place.launcher = []
+        try node.launch()
+        try wait(for: "the next attempt to join") { node.log.contains("a seed does not let") }
+        #expect(!node.log.contains("did not end in order"))
+    }
+}
