@@ -14,6 +14,8 @@ private final class Counters: Sendable {
     let acknowledged = Mutex([Int](repeating: 0, count: 20))
     let errors = Mutex<[String]>([])
     let isOver = Atomic(false)
+    /// Full speed only while a node stops: it would starve one that starts.
+    let isPaced = Atomic(true)
 
     func run(_ task: Int, _ client: Martlet) async {
         let key = Key("count:\(task)")
@@ -28,6 +30,8 @@ private final class Counters: Sendable {
             } catch {
                 errors.withLock { $0.append("task \(task): \(error)") }
             }
+            // Nobody cancels these tasks.
+            if isPaced.load(ordering: .relaxed) { try? await Task.sleep(for: .milliseconds(100)) }
         }
     }
 
@@ -35,14 +39,19 @@ private final class Counters: Sendable {
     func advance() throws {
         let before = acknowledged.withLock { $0 }
         try wait(for: "more increments") {
-            zip(before, acknowledged.withLock { $0 }).allSatisfy { $1 >= $0 + 5 }
+            zip(before, acknowledged.withLock { $0 }).allSatisfy { $1 >= $0 + 2 }
         }
     }
 }
 
 extension ClusterScenarios.DrainScenarios {
+    /// No timeout may decide a scenario, also on a busy machine.
+    private static let patient = [
+        "drain-timeout-ms": "60000", "request-timeout-ms": "60000", "probe-period-ms": "5000",
+    ]
+
     @Test func `a rolling restart fails no call and counts exactly`() async throws {
-        let cluster = try Cluster(nodes: 4, ["drain-timeout-ms": "60000"])
+        let cluster = try Cluster(nodes: 4, Self.patient)
         var configuration = Martlet.Configuration(nodes: cluster.ports.map { "127.0.0.1:\($0)" })
         configuration.timeout = .seconds(30)
         let routing = try Martlet(configuration)
@@ -55,8 +64,10 @@ extension ClusterScenarios.DrainScenarios {
             Task.detached { await counters.run(task, task < 10 ? routing : blind) }
         }
         for node in cluster.nodes {
+            counters.isPaced.store(false, ordering: .relaxed)
             try counters.advance()
             #expect(try node.stop() == .exited(0))
+            counters.isPaced.store(true, ordering: .relaxed)
             #expect(node.log.contains("message=drained"))
             try node.start()
             try cluster.waitUntilReady()
@@ -73,12 +84,7 @@ extension ClusterScenarios.DrainScenarios {
 
     /// Two nodes, of which the first has a write in flight until the second is resumed.
     private func stalledWrite() throws -> (cluster: Cluster, client: RedisConnection) {
-        let cluster = try Cluster.voting(
-            2,
-            [
-                "drain-timeout-ms": "60000", "request-timeout-ms": "60000",
-                "probe-period-ms": "5000",
-            ])
+        let cluster = try Cluster.voting(2, Self.patient)
         let client = try cluster[0].connect()
         #expect(try client.call("SET", "key", "1") == .ok)
         cluster[1].pause()

@@ -98,6 +98,7 @@ public final class Node {
             try startShards(past, grown: grown)
             try startPeers()
             try found(past)
+            guard !Lifecycle.shared.isStopRequested else { throw .interruption }
             Self.awaitListening(services)
             try startClients()
         } catch {
@@ -296,6 +297,8 @@ public final class Node {
             founding.wait()
             let endMs = SystemClock.monotonicNs() / 1_000_000 + Founding.patienceMs
             while SystemClock.monotonicNs() / 1_000_000 < endMs, !founding.isGivenUp {
+                // The next start listens again.
+                guard !Lifecycle.shared.isStopRequested else { return }
                 Pause.milliseconds(20)
             }
             founding.end()
