@@ -35,6 +35,7 @@ internal import MartletPlacement
 ///     23 level request     varint round, u8 feature level
 ///     24 announcement      varint round, build (NodeBuild.swift)
 ///     30 obstacles         what holds a plan back (see MoveObstacle.swift)
+///     40, 41               taken by the server's `DrainSignal`
 ///     50 statistics        see `StatisticsMessage`
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
