@@ -153,7 +153,8 @@ let package = Package(
                 "Replication",
             ]),
         // Edges.
-        library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials"]),
+        shared("TLS"),
+        library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials", "TLS"]),
         library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
         library("Logging", ["Essentials", "Platform"]),
         library(
@@ -174,7 +175,7 @@ let package = Package(
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RESP",
-                "Records", "Settings", "Storage",
+                "Records", "Settings", "Storage", "TLS",
             ]),
         library(
             "Simulator",
@@ -184,15 +185,18 @@ let package = Package(
                 "Histories", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
                 "Records",
             ]),
-        shared("MartletClient", ["Essentials", "HashSlots", "RESP"]),
+        shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
         program("martlet", ["Platform", "Server"]),
-        program("martletctl", ["Backups", "Essentials", "MartletBuild", "Placement", "Platform"]),
+        program(
+            "martletctl",
+            ["Backups", "Essentials", "MartletBuild", "Placement", "Platform", "TLS"]),
         program(
             "martlet-bench",
             [
                 "Essentials", "HashSlots", "MartletBuild", "MartletClient", "Platform", "RESP",
+                "TLS",
             ]),
         program(
             "martlet-dump",
@@ -237,7 +241,7 @@ let package = Package(
             ], data: ["Scenarios"]),
         tests("SimulatorTests", ["Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
-        tests("PlatformTests", ["Essentials", "Platform"]),
+        tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
             "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),

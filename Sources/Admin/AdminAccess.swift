@@ -46,7 +46,8 @@ struct AdminAccess {
             return .error(415, "a change needs 'Content-Type: application/json'")
         }
         if let origin = request.header("origin"),
-            origin != "http://" + (request.header("host") ?? "")
+            origin != (request.isEncrypted ? "https://" : "http://")
+                + (request.header("host") ?? "")
         {
             return .error(403, "a page of another origin may not change anything")
         }

@@ -12,6 +12,9 @@ public struct HTTPRequest: Sendable {
     public var body: [UInt8]
     /// The address that it came from; empty when that is gone.
     public var client = ""
+    /// Whether it came over TLS, and whether the client presented a verified certificate.
+    public var isEncrypted = false
+    public var hasCertificate = false
 
     public init(
         method: String, target: [UInt8], headers: [(name: String, value: String)] = [],

@@ -22,6 +22,7 @@ public final class HTTPServer: Sendable {
     private let handler: Handler
     private let daemon = Mutex<Daemon?>(nil)
     private let connections = HTTPConnections()
+    private let listener: HTTPListener
     /// Paths that are answered however many others are asked for.
     private let probes: [String]
     private let isStopping = Latch<Void>()
@@ -31,15 +32,16 @@ public final class HTTPServer: Sendable {
     private static let farewellStepMs: UInt32 = 2
 
     /// Serves what connects to `socket`, until `stop`.
+    ///
+    /// - Parameter tls: asked for each connection; nil means plaintext.
     public init(
-        on socket: ListeningSocket, probes: [String] = [], handler: @escaping Handler
+        on socket: ListeningSocket, probes: [String] = [],
+        tls: @escaping @Sendable () -> TLSAcceptor? = { nil }, handler: @escaping Handler
     ) throws(PlatformError) {
         self.handler = handler
         self.probes = probes
-        // libmicrohttpd closes the descriptor that it is given.
-        let descriptor = try socket.duplicateDescriptor()
-        guard let daemon = start(on: descriptor) else {
-            close(descriptor)
+        listener = try HTTPListener()
+        guard let daemon = start() else {
             throw .failed(
                 operation: "starting libmicrohttpd", subject: socket.address.description,
                 reason: unsafe String(cString: strerror(errno)))
@@ -51,6 +53,15 @@ public final class HTTPServer: Sendable {
             while isStopping.wait(timeoutMs: Self.sweepMs) == nil {
                 connections.sweep(nowMs: Self.nowMs)
             }
+        }
+        do throws(PlatformError) {
+            try listener.start(on: socket, tls: tls) { [weak self] descriptor in
+                let isTaken = self?.daemon.withLock { $0?.add(descriptor) != nil } ?? false
+                if !isTaken { close(descriptor) }
+            }
+        } catch {
+            stop()
+            throw error
         }
     }
 
@@ -74,6 +85,7 @@ public final class HTTPServer: Sendable {
             waitedMs += Self.farewellStepMs
         }
         unsafe MHD_stop_daemon(daemon.pointer)
+        listener.stop()
     }
 
     deinit {
@@ -85,13 +97,16 @@ public final class HTTPServer: Sendable {
         let pointer: OpaquePointer
         /// Ends connections whose time is over.
         let sweeper = WorkerPool(name: "admin-sweeper", threads: 1, queueMax: 1)
+
+        /// libmicrohttpd closes the descriptor, at once if it has no room for the connection.
+        func add(_ descriptor: Int32) { unsafe martlet_add_connection(pointer, descriptor) }
     }
 
-    private func start(on descriptor: Int32) -> Daemon? {
+    private func start() -> Daemon? {
         // poll, because select cannot see descriptors over 1023, and clients have those.
         let flags =
             MHD_USE_THREAD_PER_CONNECTION.rawValue | MHD_USE_INTERNAL_POLLING_THREAD.rawValue
-            | MHD_USE_POLL.rawValue
+            | MHD_USE_POLL.rawValue | MHD_USE_NO_LISTEN_SOCKET.rawValue | MHD_USE_ITC.rawValue
         // Not retained: `stop` ends all of libmicrohttpd's threads before this object goes.
         let this = unsafe Unmanaged.passUnretained(self).toOpaque()
         let completed: MHD_RequestCompletedCallback = { this, connection, exchange, _ in
@@ -119,7 +134,6 @@ public final class HTTPServer: Sendable {
         /// The closure pointer that these two do not need.
         let none = 0
         let options: [any CVarArg] = unsafe [
-            MHD_OPTION.LISTEN_SOCKET.rawValue, descriptor,
             MHD_OPTION.CONNECTION_LIMIT.rawValue, UInt32(HTTPConnections.countMax),
             MHD_OPTION.CONNECTION_MEMORY_LIMIT.rawValue, Self.headBytesMax,
             MHD_OPTION.CONNECTION_TIMEOUT.rawValue, UInt32(HTTPConnections.askingMsMax / 1000),
@@ -180,7 +194,9 @@ public final class HTTPServer: Sendable {
         }
         var request = exchange.request
         let descriptor = unsafe martlet_connection_descriptor(connection)
-        request.client = SocketAddress(peerOf: descriptor)?.description ?? ""
+        let origin = server.listener.origin(of: descriptor)
+        request.client = origin.address
+        (request.isEncrypted, request.hasCertificate) = (origin.isEncrypted, origin.hasCertificate)
         let isAdmitted = server.connections.beginAnswer(
             UInt(bitPattern: connection), isProbe: server.probes.contains(request.path),
             nowMs: nowMs)

@@ -22,7 +22,9 @@ extension Martlet {
         /// Whether commands go to the nodes that hold their keys. If not, they go to `nodes` only,
         /// which hand them on: for clients behind a load balancer or a tunnel.
         public var followsRing = true
-        /// Makes what stands between each connection and its socket, such as TLS.
+        /// Encrypts the connections, and verifies the nodes' certificates.
+        public var tls: TLS?
+        /// Makes what stands between each connection and its socket, instead of `tls`.
         public var transport: TransportMaker?
         /// How the node is chosen among those that hold a key.
         public var balancing = Balancing.powerOfTwoChoices
@@ -113,7 +115,7 @@ extension Martlet.Configuration: CustomReflectable {
                 "password": password.map { _ in "<redacted>" } as Any,
                 "timeout": timeout, "readPatience": readPatience, "hedgesReads": hedgesReads,
                 "keepAlive": keepAlive, "hasObserver": observer != nil, "followsRing": followsRing,
-                "hasTransport": transport != nil, "balancing": balancing,
+                "tls": tls as Any, "hasTransport": transport != nil, "balancing": balancing,
                 "connectionsPerNode": connectionsPerNode, "isolatesReads": isolatesReads,
                 "transactionsPerNode": transactionsPerNode, "consistency": consistency,
                 "callsMax": callsMax,

@@ -46,8 +46,9 @@ public struct Martlet: Sendable {
 
     public init(_ configuration: Configuration) throws {
         let settings = try configuration.settings()
+        let transport = try configuration.makeTransport()
         do {
-            let network = try Network(settings, configuration.observer, configuration.transport)
+            let network = try Network(settings, configuration.observer, transport)
             carrier = configuration.observer?.observing(network) ?? network
         } catch {
             throw ClientError(.busy, "the system refuses: \(error)", .notDone)

@@ -9,6 +9,15 @@ public final class AcceptedSocket: Sendable {
 
     init(descriptor: Int32) { self.descriptor = Atomic(descriptor) }
 
+    /// Both ends of a new Unix domain connection.
+    public static func pair() throws(PlatformError) -> (AcceptedSocket, AcceptedSocket) {
+        var ends: [Int32] = [none, none]
+        guard unsafe socketpair(AF_UNIX, ListeningSocket.socketKind, 0, &ends) == 0 else {
+            throw .last(operation: "creating", subject: "a socket pair")
+        }
+        return (AcceptedSocket(descriptor: ends[0]), AcceptedSocket(descriptor: ends[1]))
+    }
+
     deinit {
         let descriptor = take()
         if descriptor != Self.none { close(descriptor) }
@@ -38,5 +47,5 @@ public final class AcceptedSocket: Sendable {
     private static let unreadPiecesMax = 16
 
     /// Gives the descriptor up to the caller; -1 if somebody has taken it before.
-    func take() -> Int32 { descriptor.exchange(Self.none, ordering: .acquiringAndReleasing) }
+    public func take() -> Int32 { descriptor.exchange(Self.none, ordering: .acquiringAndReleasing) }
 }

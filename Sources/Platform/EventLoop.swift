@@ -59,6 +59,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     private(set) var readBytesOfCrowd = EventLoop.readBytesMax
     private var batch: [Work] = []
     private var handles: [ObjectIdentifier: any LoopHandle] = [:]
+    private var handshakeQueues: [String: HandshakeQueue] = [:]
     private var cachedNow: Now?
     private var isInPoll = false
     private var isPassRequested = false
@@ -188,6 +189,13 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
 
     func forget(_ handle: any LoopHandle) { handles[ObjectIdentifier(handle)] = nil }
 
+    func handshakeQueue(for acceptor: TLSAcceptor) -> HandshakeQueue {
+        if let queue = handshakeQueues[acceptor.port] { return queue }
+        let queue = HandshakeQueue(loop: self, limits: acceptor.limits)
+        handshakeQueues[acceptor.port] = queue
+        return queue
+    }
+
     private func run() {
         owner.store(SystemThread.current, ordering: .relaxed)
         while !isStopping.load(ordering: .acquiring) {
@@ -239,6 +247,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
             inbox.work = []
         }
         passEnded = nil
+        handshakeQueues = [:]
         closeLoop()
     }
 

@@ -62,6 +62,13 @@ public enum FileSystem {
     /// From now on, what this process makes can be read by its user alone.
     public static func makePrivateFiles() { umask(0o077) }
 
+    /// Lets every user of the machine read the file.
+    public static func makePublic(_ path: String) throws(PlatformError) {
+        guard unsafe chmod(path, 0o644) == 0 else {
+            throw .last(operation: "setting permissions", subject: path)
+        }
+    }
+
     /// Whether every user of the machine may read the file.
     public static func isPublic(_ path: String) -> Bool {
         var facts = stat()

@@ -42,6 +42,9 @@ public final class ListeningSocket: Sendable {
         close(descriptor)
     }
 
+    /// Makes the system refuse connections, although the socket stays open.
+    public func refuseConnections() { shutdown(descriptor, Int32(SHUT_RDWR)) }
+
     /// Removes the file of a Unix domain socket. Idempotent.
     public func removeFile() {
         file.withLock { file in

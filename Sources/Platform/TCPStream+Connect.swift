@@ -1,6 +1,7 @@
 internal import Glibc
 internal import MartletCUV
 internal import MartletEssentials
+public import MartletTLS
 
 extension TCPStream {
     /// Connects, and tells `handler`: `streamConnected`, or `streamClosed` with the reason.
@@ -11,15 +12,31 @@ extension TCPStream {
     ///
     /// - Parameter lookupMsMax: for callers that retry: fail once the name's lookup has been in
     ///   flight this long, be it since an earlier attempt.
+    /// - Parameter tls: `streamConnected` follows the handshake, which may take `timeoutMs` again.
+    /// - Parameter allowsPlaintext: with `tls`, use plaintext if the server does not speak TLS.
     public static func connect(
         loop: EventLoop, to address: SocketAddress, timeoutMs: UInt64, lookupMsMax: UInt64? = nil,
-        resolver: NameResolver = .shared, handler: any StreamHandler
+        resolver: NameResolver = .shared, tls: TLSClient? = nil, allowsPlaintext: Bool = false,
+        handler: any StreamHandler
     ) -> TCPStream {
         let stream = TCPStream(loop: loop, peer: address, handler: handler, state: .connecting)
+        stream.tls = tls.map {
+            TLSLayer(
+                .connecting($0, timeoutMs: timeoutMs, fallsBack: allowsPlaintext ? resolver : nil))
+        }
         let connector = Connector(stream, timeoutMs: timeoutMs, resolver)
         stream.connector = connector
         connector.start(lookupMsMax: lookupMsMax)
         return stream
+    }
+
+    /// Drops the connection, on which the handler has heard nothing, and makes another.
+    func reconnect(timeoutMs: UInt64, _ resolver: NameResolver) {
+        renewHandle()
+        state = .connecting
+        let connector = Connector(self, timeoutMs: timeoutMs, resolver)
+        self.connector = connector
+        connector.start(lookupMsMax: nil)
     }
 
     /// Exchanges the handle, whose connection failed, for a fresh one.

@@ -9,6 +9,8 @@ internal import MartletEssentials
 /// is queued and `queuedBytes` grows, which the owner has to bound. Gather the answers to one read
 /// and write them once.
 ///
+/// With TLS, its owner reads and writes plaintext all the same: see TCPStream+TLS.swift.
+///
 /// The loop keeps an open stream alive, and the stream its handler.
 @safe
 public final class TCPStream: LoopHandle {
@@ -25,15 +27,16 @@ public final class TCPStream: LoopHandle {
     public let peer: SocketAddress
     var state: State
     var handle: UnsafeMutablePointer<uv_tcp_t>
-    private var handler: (any StreamHandler)?
-    private var output: OutputQueue?
+    private(set) var handler: (any StreamHandler)?
+    var output: OutputQueue?
+    var tls: TLSLayer?
     private var failure: PlatformError?
     public private(set) var isReadingPaused = false
     /// Nothing is read any more: the peer has ended, or we are about to.
-    private var isEnding = false
+    private(set) var isEnding = false
     private var isClosingWhenDrained = false
     /// Bytes that may still come in and are thrown away; nil before `closeWhenHeard`.
-    private var ignoredBytesMax: Int?
+    var ignoredBytesMax: Int?
     /// What a connection under way needs; nil once it is made.
     var connector: Connector?
     /// Why the peer's last known address was dialled instead of a current one.
@@ -51,8 +54,11 @@ public final class TCPStream: LoopHandle {
     }
 
     /// Takes an accepted connection over, and begins to read.
+    ///
+    /// - Parameter tls: does not apply to a Unix domain socket.
     public convenience init(
-        _ socket: AcceptedSocket, loop: EventLoop, handler: any StreamHandler
+        _ socket: AcceptedSocket, loop: EventLoop, tls: TLSAcceptor? = nil,
+        handler: any StreamHandler
     ) throws(PlatformError) {
         let descriptor = socket.take()
         guard let peer = SocketAddress(peerOf: descriptor) else {
@@ -66,6 +72,7 @@ public final class TCPStream: LoopHandle {
             fail(status, "opening")
             return
         }
+        if let tls, peer.port != 0 { awaitFirstByte(tls) }
         beginReading()
     }
 
@@ -100,7 +107,8 @@ public final class TCPStream: LoopHandle {
     /// Stops reading: what the peer sends waits in the kernel, and then at the peer.
     public func pauseReading() {
         isReadingPaused = true
-        if state == .open { unsafe uv_read_stop(stream) }
+        // A handshake goes on, and pauses at its end.
+        if state == .open, tls == nil || isEncrypted { unsafe uv_read_stop(stream) }
     }
 
     public func resumeReading() {
@@ -113,7 +121,7 @@ public final class TCPStream: LoopHandle {
     /// acknowledgements of those before.
     func beginReading() {
         unsafe uv_tcp_nodelay(handle, 1)
-        if !isReadingPaused { startReading() }
+        if !isReadingPaused || tls != nil { startReading() }
     }
 
     /// Makes the kernel probe a silent peer after `idleSeconds`, so that a dead one is noticed.
@@ -145,12 +153,19 @@ public final class TCPStream: LoopHandle {
         }
         let bytes = unsafe UnsafeRawBufferPointer(start: loop.readBuffer, count: count)
         let span = unsafe Span<UInt8>(_unsafeBytes: bytes)
+        if let tls { return receiveRecords(span, tls) }
         handler?.streamReceived(self, span)
     }
 
     private func readEnded(_ status: Int32) {
+        if let tls, tls.phase != .established { return handshakeInterrupted(tls) }
         guard status == UV_EOF.rawValue else { return fail(status, "reading") }
+        peerEnded()
+    }
+
+    func peerEnded() {
         if ignoredBytesMax != nil { return close() }
+        unsafe uv_read_stop(stream)
         isEnding = true
         handler?.streamEnded(self)
     }
@@ -158,7 +173,7 @@ public final class TCPStream: LoopHandle {
     // MARK: Writing
 
     /// Bytes that the kernel has not taken yet.
-    public var queuedBytes: Int { output?.count ?? 0 }
+    public var queuedBytes: Int { (output?.count ?? 0) + (tls?.unencrypted?.count ?? 0) }
 
     /// When the peer last took something of what waited for it; 0 before that.
     public private(set) var tookNs: UInt64 = 0
@@ -167,6 +182,11 @@ public final class TCPStream: LoopHandle {
     public func write(_ bytes: [UInt8]) {
         assert(loop.isCurrent, "a stream was written off its loop")
         guard state != .closing, !bytes.isEmpty else { return }
+        if let tls { writeEncrypted(bytes, tls) } else { writeRaw(bytes) }
+    }
+
+    @inline(__always)
+    func writeRaw(_ bytes: [UInt8]) {
         if let output { return output.append(bytes) }
         let written = state == .open ? writeNow(bytes, from: 0) : 0
         guard written < bytes.count, state != .closing else { return }
@@ -177,8 +197,21 @@ public final class TCPStream: LoopHandle {
     }
 
     /// Returns how many bytes the kernel took; an error fails the stream and takes none.
-    private func writeNow(_ bytes: [UInt8], from start: Int) -> Int {
-        let result = unsafe bytes.withUnsafeBytes { source in
+    func writeNow(_ bytes: [UInt8], from start: Int) -> Int {
+        let result = tryWrite(bytes, from: start)
+        if result >= 0 { return Int(result) }
+        if result != UV_EAGAIN.rawValue { fail(result, "writing") }
+        return 0
+    }
+
+    /// Writes what the kernel takes just before the end, when a failure no longer matters.
+    func writeLastWords(_ bytes: [UInt8]) {
+        if state == .open, output == nil, !bytes.isEmpty { _ = tryWrite(bytes, from: 0) }
+    }
+
+    @inline(__always)
+    private func tryWrite(_ bytes: [UInt8], from start: Int) -> Int32 {
+        unsafe bytes.withUnsafeBytes { source in
             let rest = unsafe UnsafeRawBufferPointer(rebasing: source[start...])
             // libuv only reads from it: its buffers are for both directions.
             let base = unsafe UnsafeMutableRawPointer(mutating: rest.baseAddress)
@@ -186,9 +219,6 @@ public final class TCPStream: LoopHandle {
                 base: base?.assumingMemoryBound(to: CChar.self), len: rest.count)
             return unsafe uv_try_write(stream, &buffer, 1)
         }
-        if result >= 0 { return Int(result) }
-        if result != UV_EAGAIN.rawValue { fail(result, "writing") }
-        return 0
     }
 
     /// Leaves the next bytes to libuv, which writes them when the socket takes more.
@@ -223,8 +253,9 @@ public final class TCPStream: LoopHandle {
         writeStaged(output)
     }
 
-    private func drained() {
+    func drained() {
         output = nil
+        if let tls, !flushUnencrypted(tls) { return }
         if isClosingWhenDrained { return close() }
         if ignoredBytesMax != nil { return endWriting() }
         handler?.streamDrained(self)
@@ -236,7 +267,7 @@ public final class TCPStream: LoopHandle {
     /// are not read. A peer that never takes them keeps it open: the owner bounds the time.
     public func closeWhenDrained() {
         guard state != .closing else { return }
-        if output == nil { return close() }
+        if queuedBytes == 0 { return close() }
         isClosingWhenDrained = true
         isEnding = true
         pauseReading()
@@ -247,13 +278,18 @@ public final class TCPStream: LoopHandle {
     /// the end, and what it still sends is thrown away until it closes, or has sent `bytesMax`. The
     /// owner bounds the time.
     public func closeWhenHeard(bytesMax: Int) {
-        guard state == .open, !isEnding else { return closeWhenDrained() }
+        guard state == .open, !isEnding, tls == nil || isEncrypted else {
+            return closeWhenDrained()
+        }
         ignoredBytesMax = bytesMax
         resumeReading()
         if output == nil { endWriting() }
     }
 
-    private func endWriting() { _ = shutdown(descriptor, Int32(SHUT_WR)) }
+    func endWriting() {
+        if let tls { notifyEnd(tls) }
+        _ = shutdown(descriptor, Int32(SHUT_WR))
+    }
 
     /// Closes at once and drops what is queued. Idempotent; all that follows is `streamClosed`,
     /// not before this call has returned.
@@ -261,6 +297,11 @@ public final class TCPStream: LoopHandle {
 
     func close(_ error: PlatformError?) {
         guard state != .closing else { return }
+        if let tls {
+            if error == nil { notifyEnd(tls) }
+            tls.deadline?.close()
+            (tls.session, tls.hello, tls.unencrypted) = (nil, [], nil)
+        }
         state = .closing
         failure = error
         output?.drop()
@@ -296,6 +337,7 @@ public final class TCPStream: LoopHandle {
         connector = nil
         state = .open
         beginReading()
+        if let tls { return sendHello(tls) }
         handler?.streamConnected(self)
         if state == .open, let output, output.stagedCount == 0 { writeStaged(output) }
     }

@@ -9,6 +9,7 @@ extension Configuration {
         try checkMemory()
         try checkRates()
         try checkAddresses()
+        try checkTLS()
         if isProtected { try checkProtection() }
     }
 

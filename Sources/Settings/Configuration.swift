@@ -24,6 +24,15 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var isProtected = false
     public internal(set) var allowsFlush = false
 
+    // TLS.
+    public internal(set) var tls = TLSMode.no
+    public internal(set) var tlsCertificateFile = ""
+    public internal(set) var tlsKeyFile = ""
+    public internal(set) var tlsCAFile = ""
+    public internal(set) var tlsClientAuthentication = TLSMode.yes
+    public internal(set) var tlsProtocols = TLSProtocols.both
+    public internal(set) var tlsPeerName = ""
+
     // Cluster.
     public internal(set) var join: [SocketAddress] = []
     public internal(set) var isFounding = false

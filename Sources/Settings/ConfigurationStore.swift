@@ -9,7 +9,7 @@ public final class ConfigurationStore: Sendable {
     private struct State {
         var configuration: Configuration
         var observers: [@Sendable (Configuration) -> Void] = []
-        var checks: [Check] = []
+        var checks: [(prefix: String, run: Check)] = []
     }
 
     /// Gets the settings before and after a change, and returns what speaks against it.
@@ -54,7 +54,11 @@ public final class ConfigurationStore: Sendable {
     }
 
     /// Asks `check` before every change, for what only the running server knows.
-    public func onCheck(_ check: @escaping Check) { state.withLock { $0.checks.append(check) } }
+    ///
+    /// - Parameter prefix: ask only when a setting whose name begins so is set, to whatever value.
+    public func onCheck(prefix: String = "", _ check: @escaping Check) {
+        state.withLock { $0.checks.append((prefix, check)) }
+    }
 
     /// CONFIG GET: the settings whose names match one of the glob patterns, in the table's order,
     /// then what Redis' tools ask for. Secrets only say whether they are set.
@@ -129,8 +133,8 @@ public final class ConfigurationStore: Sendable {
         }
         try configuration.check()
         let state = state.withLock { $0 }
-        for check in state.checks {
-            if let reason = check(state.configuration, configuration) { throw reason }
+        for check in state.checks where names.contains(where: { $0.hasPrefix(check.prefix) }) {
+            if let reason = check.run(state.configuration, configuration) { throw reason }
         }
         return configuration
     }

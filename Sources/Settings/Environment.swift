@@ -10,6 +10,8 @@ struct Environment {
         "COMMIT", "DIFFERENTIAL_ROUNDS", "HOME", "LARGE_PAGES", "NAME", "REWRITE", "ROCKSDB",
         "VERSION",
     ]
+    /// The TLS options of the client tools.
+    private static let toolNames = ["CACERT", "CERT", "INSECURE", "KEY", "SNI"]
     private static let otherPrefixes = ["ENV_", "FUZZ_", "TEST_"]
 
     private(set) var assignments: [Assignment] = []
@@ -46,7 +48,7 @@ struct Environment {
             words.contains("PORT")
             && (value.contains("://") || words.contains { ["TCP", "UDP", "SCTP"].contains($0) })
         return isLink || suffix.contains("SERVICE_HOST") || suffix.contains("SERVICE_PORT")
-            || otherNames.contains(String(suffix))
+            || otherNames.contains(String(suffix)) || toolNames.contains(String(suffix))
             || otherPrefixes.contains { suffix.hasPrefix($0) }
     }
 

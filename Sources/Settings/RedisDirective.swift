@@ -119,7 +119,12 @@ extension RedisDirective {
         "daemonize pidfile supervised": "the server runs in the foreground",
         "user acl*": "there are no ACLs; see 'password'",
         "rename-command": "commands cannot be renamed; 'flush no' disables FLUSHALL and FLUSHDB",
-        "tls-*": "the server has no TLS; terminate it in a proxy",
+        "tls-port tls-replication tls-cluster":
+            "'tls yes' encrypts the client, peer and admin ports",
+        "tls-client-*": "a node uses 'tls-cert-file' for outgoing connections too",
+        "tls-key-file-pass": "the key must be unencrypted",
+        "tls-ca-cert-dir": "put the CAs into 'tls-ca-cert-file'",
+        "tls-ciphers tls-ciphersuites tls-dh-* tls-prefer-* tls-session-*": "remove it",
         "tcp-backlog always-show-logo set-proc-title proc-title-template locale-collate lazyfree-* oom-score-* disable-thp activerehashing dynamic-hz jemalloc-* loadmodule hash-max-* list-* set-max-* zset-max-* hll-* stream-node-* active-defrag-*":
             "remove it",
     ]

@@ -10,6 +10,7 @@ public struct Setting: Sendable {
     public enum Section: String, CaseIterable, Sendable {
         case addresses = "Addresses"
         case security = "Security"
+        case tls = "TLS"
         case cluster = "Cluster"
         case replication = "Replication"
         case storage = "Storage and memory"
@@ -164,7 +165,7 @@ public struct Setting: Sendable {
 extension Setting {
     /// The table, in the order of the manual.
     public static let all: [Setting] =
-        addresses + security + cluster + replication + storage + clients + overload
+        addresses + security + tls + cluster + replication + storage + clients + overload
         + observation
 
     /// The setting called `name`, in any case, or known to Redis' tools under that name.

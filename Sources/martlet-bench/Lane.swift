@@ -36,7 +36,8 @@ final class Lane: StreamHandler {
         handshakeRepliesMissing = 0
         lossCode = "CONNECTION"
         stream = TCPStream.connect(
-            loop: client.driver.loop, to: address, timeoutMs: Self.connectMsMax, handler: self)
+            loop: client.driver.loop, to: address, timeoutMs: Self.connectMsMax,
+            tls: client.driver.options.tlsClient, handler: self)
     }
 
     // MARK: Sending

@@ -159,6 +159,12 @@ extension Options {
         configuration.password = password
         configuration.timeout = .seconds(timeoutSeconds)
         configuration.followsRing = isCluster
+        if tls.isEnabled {
+            configuration.tls = Martlet.TLS(
+                caFile: tls.caFile, certificateFile: tls.certificateFile,
+                keyFile: tls.keyFile, serverName: tls.serverName,
+                verifiesServer: tls.verifiesServer)
+        }
         if let balancing { configuration.balancing = balancing }
         let client = try Martlet(configuration)
         return usesTokens ? client.once() : client

@@ -16,6 +16,8 @@ internal import MartletPlatform
             return .done
         }
         options.password = try password(options)
+        try options.tls.complete(from: ProgramEnvironment.all)
+        options.tlsClient = try options.tls.makeClient()
         let status = DriverStatus()
         let signals = try StopSignals { status.requestStop() }
         defer { signals.stop() }

@@ -25,7 +25,7 @@ struct Option: Sendable {
 
     /// In the order of the help, in sections.
     static let sections: [(title: String, options: [Option])] = [
-        ("Servers", servers), ("Load", load), ("Data", data), ("Output", output),
+        ("Servers", servers), ("TLS", tls), ("Load", load), ("Data", data), ("Output", output),
     ]
 
     static let all: [Option] = sections.flatMap(\.options)
@@ -93,6 +93,12 @@ struct Option: Sendable {
             options.serverProcesses.append(Int32(pid))
         },
     ]
+
+    private static let tls: [Option] = ToolTLSOptions.all.map { option in
+        Option(option.name, option.placeholder, option.help) { options, text in
+            options.tls.set(option.name, to: text)
+        }
+    }
 
     private static let load: [Option] = [
         Option("--connections", "COUNT", "Connections, all threads together (50).") {

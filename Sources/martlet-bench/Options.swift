@@ -1,6 +1,7 @@
 internal import MartletClient
 internal import MartletEssentials
 internal import MartletPlatform
+internal import MartletTLS
 
 /// What a run does, as the command line says it.
 struct Options: Sendable {
@@ -52,6 +53,9 @@ struct Options: Sendable {
     /// From the file or the environment; never printed.
     var password: String?
     var consistency: [String] = []
+    var tls = ToolTLSOptions()
+    /// Made from `tls`.
+    var tlsClient: TLSClient?
 
     var serverProcesses: [Int32] = []
     var wantsJSON = false
@@ -133,6 +137,7 @@ struct Options: Sendable {
         guard workload.mix.allSatisfy({ supported.contains($0.kind) }) else {
             throw .usage("etcd has nothing like workload '\(workload.name)'")
         }
+        if tls.isEnabled { throw .usage("'--tls' is for the Redis protocol") }
         if isCluster { throw .usage("'--cluster' is for the Redis protocol") }
         if !consistency.isEmpty { throw .usage("'--consistency' is for the Redis protocol") }
         // A stream of HTTP/2 takes 65535 bytes without asking.

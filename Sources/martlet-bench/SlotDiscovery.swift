@@ -20,7 +20,8 @@ final class SlotDiscovery: StreamHandler {
     ) {
         let discovery = SlotDiscovery(options, found)
         _ = TCPStream.connect(
-            loop: loop, to: discovery.address, timeoutMs: connectMsMax, handler: discovery)
+            loop: loop, to: discovery.address, timeoutMs: connectMsMax, tls: options.tlsClient,
+            handler: discovery)
     }
 
     private init(_ options: Options, _ found: @escaping (Result<SlotMap, Failure>) -> Void) {

@@ -46,6 +46,12 @@ typealias Failure = CommandLineTool.Failure
         configuration.timeout = .seconds(20)
         configuration.readPatience = .seconds(10)
         configuration.hedgesReads = false
+        if options.tls.isEnabled {
+            configuration.tls = Martlet.TLS(
+                caFile: options.tls.caFile, certificateFile: options.tls.certificateFile,
+                keyFile: options.tls.keyFile, serverName: options.tls.serverName,
+                verifiesServer: options.tls.verifiesServer)
+        }
         return try Martlet(configuration)
     }
 

@@ -27,6 +27,7 @@ struct Options {
           --resume          go on where the same command has ended; an import keeps its place
                             in FILE.imported
           --json            say what was done as JSON
+        \(ToolTLSOptions.help(column: 20))
           --help, --version
 
         A password is taken from MARTLET_PASSWORD or MARTLET_PASSWORD_FILE. For a copy of a whole
@@ -42,6 +43,7 @@ struct Options {
     private(set) var pattern = "*"
     private(set) var resumes = false
     private(set) var wantsJSON = false
+    private(set) var tls = ToolTLSOptions()
 
     var isStream: Bool { path == SequentialFile.standardPath }
 
@@ -55,7 +57,14 @@ struct Options {
             case "--node", "--match":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 if word == "--node" { nodes.append(value) } else { pattern = value }
-            case _ where word.hasPrefix("--"): throw .usage("unknown option '\(word)'")
+            case _ where word.hasPrefix("--"):
+                guard let option = ToolTLSOptions.named(word) else {
+                    throw .usage("unknown option '\(word)'")
+                }
+                guard let value = option.placeholder == nil ? "" : rest.popFirst() else {
+                    throw .usage("'\(word)' needs a value")
+                }
+                tls.set(word, to: value)
             default: words.append(word)
             }
         }
@@ -64,6 +73,7 @@ struct Options {
         }
         self.action = action
         path = words[1]
+        try tls.complete(from: ProgramEnvironment.all)
         if nodes.isEmpty { nodes = ["127.0.0.1:7379"] }
         if resumes, isStream { throw .usage("'--resume' needs a file") }
         if pattern != "*", action != .export { throw .usage("'--match' goes with 'export'") }

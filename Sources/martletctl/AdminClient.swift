@@ -1,10 +1,19 @@
 internal import MartletEssentials
 internal import MartletPlatform
+internal import MartletTLS
 
 /// Asks the admin port of a node; every call is one connection and waits for the answer.
 struct AdminClient {
-    let address: SocketAddress
+    var address: SocketAddress
     let password: String?
+    var tls: TLSClient?
+
+    /// A client of another node, with the same credentials.
+    func at(_ address: SocketAddress) -> AdminClient {
+        var client = self
+        client.address = address
+        return client
+    }
 
     func get(_ path: String) throws(Failure) -> [UInt8] {
         try send("GET", path, body: nil)
@@ -26,8 +35,9 @@ struct AdminClient {
         do throws(HTTPFailure) {
             response = try HTTPReply(
                 BlockingConnection.exchange(
-                    Array((request + "\r\n").utf8) + content, with: address))
+                    Array((request + "\r\n").utf8) + content, with: address, tls: tls))
         } catch {
+            guard !error.isAboutTLS else { throw .failed("TLS with \(address) failed: \(error)") }
             throw .failed(
                 "no answer from \(address): \(error) "
                     + "(is martlet running? use --admin HOST:PORT)")

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import MartletPlatform
+internal import MartletTLS
 
 /// One request and its answer over a blocking socket.
 enum BlockingConnection {
@@ -13,42 +14,86 @@ enum BlockingConnection {
 
     /// Sends `request` and returns everything up to the end of the connection.
     static func exchange(
-        _ request: [UInt8], with address: SocketAddress, timeoutMs: UInt64 = totalTimeoutMs
+        _ request: [UInt8], with address: SocketAddress, tls: TLSClient? = nil,
+        timeoutMs: UInt64 = totalTimeoutMs
     ) throws(HTTPFailure) -> [UInt8] {
         let endNs = SystemClock.monotonicNs() + timeoutMs * 1_000_000
         let descriptor = try connect(to: address, untilNs: endNs)
         defer { close(descriptor) }
+        var session: TLSSession?
+        var wire = request
+        if let tls {
+            let established = try shakeHands(tls, with: address, on: descriptor, untilNs: endNs)
+            try translating { () throws(TLSError) in try established.encrypt(request.span) }
+            (session, wire) = (established, established.takeOutput())
+        }
+        try send(wire, to: descriptor, untilNs: endNs)
+        var reply: [UInt8] = []
+        while session?.isEnded != true, let chunk = try receive(from: descriptor, untilNs: endNs) {
+            reply += try translating { () throws(TLSError) in
+                try session?.decrypt(chunk.span) ?? chunk
+            }
+            guard reply.count <= replyBytesMax else {
+                throw HTTPFailure(description: "the answer is larger than \(replyBytesMax) bytes")
+            }
+        }
+        return reply
+    }
+
+    /// The session's last handshake message stays in its output, to be sent with the request.
+    private static func shakeHands(
+        _ tls: TLSClient, with address: SocketAddress, on descriptor: Int32, untilNs endNs: UInt64
+    ) throws(HTTPFailure) -> TLSSession {
+        let session = try translating { () throws(TLSError) in try tls.session(with: address.host) }
+        while !session.isEstablished {
+            try send(session.takeOutput(), to: descriptor, untilNs: endNs)
+            guard let chunk = try receive(from: descriptor, untilNs: endNs) else {
+                throw HTTPFailure(
+                    description: "the server closed the connection (is TLS enabled there?)",
+                    isAboutTLS: true)
+            }
+            _ = try translating { () throws(TLSError) in try session.decrypt(chunk.span) }
+        }
+        return session
+    }
+
+    private static func translating<Result>(
+        _ work: () throws(TLSError) -> Result
+    ) throws(HTTPFailure) -> Result {
+        do throws(TLSError) {
+            return try work()
+        } catch {
+            throw HTTPFailure(description: error.description, isAboutTLS: true)
+        }
+    }
+
+    private static func send(
+        _ bytes: [UInt8], to descriptor: Int32, untilNs endNs: UInt64
+    ) throws(HTTPFailure) {
         var sent = 0
-        while sent < request.count {
+        while sent < bytes.count {
             try wait(for: POLLOUT, on: descriptor, untilNs: endNs)
-            let count = unsafe request.withUnsafeBytes { buffer in
+            let count = unsafe bytes.withUnsafeBytes { buffer in
                 unsafe Glibc.send(
-                    descriptor, buffer.baseAddress?.advanced(by: sent), request.count - sent,
+                    descriptor, buffer.baseAddress?.advanced(by: sent), bytes.count - sent,
                     Int32(MSG_NOSIGNAL))
             }
             guard count >= 0 || isTemporary(errno) else { throw failure() }
             sent += max(0, count)
         }
-        return try receive(from: descriptor, untilNs: endNs)
     }
 
+    /// Nil at the end of the connection.
     private static func receive(
         from descriptor: Int32, untilNs endNs: UInt64
-    ) throws(HTTPFailure) -> [UInt8] {
-        var reply: [UInt8] = []
+    ) throws(HTTPFailure) -> [UInt8]? {
         var chunk = [UInt8](repeating: 0, count: 64 << 10)
-        while true {
-            try wait(for: POLLIN, on: descriptor, untilNs: endNs)
-            let count = unsafe chunk.withUnsafeMutableBytes { buffer in
-                unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
-            }
-            if count == 0 { return reply }
-            guard count > 0 || isTemporary(errno) else { throw failure() }
-            reply += chunk[..<max(0, count)]
-            guard reply.count <= replyBytesMax else {
-                throw HTTPFailure(description: "the answer is larger than \(replyBytesMax) bytes")
-            }
+        try wait(for: POLLIN, on: descriptor, untilNs: endNs)
+        let count = unsafe chunk.withUnsafeMutableBytes { buffer in
+            unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
         }
+        guard count >= 0 || isTemporary(errno) else { throw failure() }
+        return count == 0 ? nil : Array(chunk[..<max(0, count)])
     }
 
     /// Tries the addresses of the host one after the other.

@@ -20,7 +20,7 @@ struct Command: Sendable {
     static let all: [Command] = [
         status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
-        backup, autoscale, balance, config, metrics, placement, version, help,
+        backup, autoscale, balance, config, metrics, placement, tls, version, help,
     ]
 
     var help: String { "Usage: martletctl [OPTION]... \(synopsis)\n\n\(details)\n" }

@@ -1,6 +1,7 @@
 /// Why an exchange over HTTP came to nothing, in words that follow "no answer from …:".
 struct HTTPFailure: Error, Equatable, CustomStringConvertible {
     let description: String
+    var isAboutTLS = false
 }
 
 /// An HTTP/1.1 response that ended with its connection.

@@ -1,3 +1,5 @@
+internal import MartletPlatform
+
 /// What `martletctl help` prints.
 enum Help {
     static var text: String {
@@ -21,6 +23,7 @@ enum Help {
               --watch                     Ask again every two seconds, until it is interrupted.
               --password-file FILE        The password is the first line of FILE. Without this
                                           option: MARTLET_PASSWORD or MARTLET_PASSWORD_FILE.
+            \(ToolTLSOptions.help(column: 30))
               --help, -h                  Print this, or with a command, how to use it.
               --version                   Print the version.
 

@@ -11,6 +11,7 @@ struct Options {
     private(set) var wantsVersion = false
     private(set) var wantsWatch = false
     private(set) var passwordFile: String?
+    private(set) var tls = ToolTLSOptions()
     /// The command and its arguments. Options of a command itself stay among them.
     private(set) var words: [String] = []
 
@@ -20,7 +21,17 @@ struct Options {
             let argument = arguments[index]
             index += 1
             let parts = argument.split(separator: "=", maxSplits: 1)
-            switch parts.first.map(String.init) ?? "" {
+            let name = parts.first.map(String.init) ?? ""
+            // After `repair`, `--key` is that command's own option.
+            if let option = ToolTLSOptions.named(name), name != "--key" || words.first != "repair" {
+                let takesValue = option.placeholder != nil
+                guard takesValue || argument == name else {
+                    throw .usage("'\(name)' takes no value")
+                }
+                tls.set(name, to: takesValue ? try Self.value(of: argument, arguments, &index) : "")
+                continue
+            }
+            switch name {
             case "--json": wantsJSON = true
             case "--help", "-h": wantsHelp = true
             case "--version": wantsVersion = true

@@ -60,13 +60,19 @@ enum Program {
         guard !options.wantsWatch || command.onlyLooks(words) else {
             throw .usage("'--watch' is for commands that only look at what a node does")
         }
-        let client: AdminClient
+        var client: AdminClient
         do throws(PlatformError) {
             let password = try Secrets.clientPassword(
                 file: options.passwordFile, variable: password, fileVariable: passwordFile)
             client = AdminClient(address: options.admin, password: password)
         } catch {
             throw .failed(error.description)
+        }
+        // `tls init` creates the files that the environment may already name.
+        if command.name != Command.tls.name {
+            var tls = options.tls
+            try tls.complete(from: ProgramEnvironment.all)
+            client.tls = try tls.makeClient()
         }
         let invocation = CommandInvocation(
             command: command, words: words, client: client, wantsJSON: options.wantsJSON)

@@ -42,6 +42,7 @@ import Testing
                   config get|set|rewrite ...  Show or change settings of the node.
                   metrics [PATTERN]           What the node measures.
                   placement NODE...           Work out a placement without a cluster.
+                  tls init [NODE]...          Create a CA and certificates for nodes and clients.
                   version                     The versions of martletctl and of the node.
                   help [COMMAND]              This text, or how to use a command.
 
@@ -51,6 +52,12 @@ import Testing
                   --watch                     Ask again every two seconds, until it is interrupted.
                   --password-file FILE        The password is the first line of FILE. Without this
                                               option: MARTLET_PASSWORD or MARTLET_PASSWORD_FILE.
+                  --tls                       Connect with TLS (MARTLET_TLS=yes).
+                  --cacert FILE               Trust these CAs, not the system's (MARTLET_CACERT).
+                  --cert FILE                 The client certificate (MARTLET_CERT).
+                  --key FILE                  Its private key (MARTLET_KEY).
+                  --sni NAME                  Verify this name instead of the host (MARTLET_SNI).
+                  --insecure                  Do not verify the server (MARTLET_INSECURE=yes).
                   --help, -h                  Print this, or with a command, how to use it.
                   --version                   Print the version.
 

@@ -72,6 +72,7 @@ class Runner:
         arguments = [self.programs.bench, "--protocol", system.protocol, "--json", "--quiet"]
         for host, port in system.addresses:
             arguments += ["--server", f"{host}:{port}"]
+        arguments += system.driver_options
         if cluster:
             arguments += ["--cluster"]
         arguments += ["--connections", connections or self.settings.connections, *options]

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair
+from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -255,6 +255,7 @@ def ycsb(programs, runner, report):
 SECTIONS = {
     "single": Section("one node against Redis", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
+    "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),
     "etcd": Section("three nodes that sync every write, against three of etcd", etcd),
     "memory": Section("memory with a million values, and the time to start", memory),

@@ -38,6 +38,8 @@ class System:
         self.processes = processes
         self.protocol = protocol
         self.admins = list(admins)
+        # What martlet-bench needs to connect.
+        self.driver_options = []
 
     @property
     def pids(self):
@@ -102,12 +104,12 @@ class Programs:
 
     # Redis
 
-    def start_redis(self):
+    def start_redis(self, *options):
         directory = self.new_directory()
         [port] = free_ports(1)
         process = self.start(
             [self.redis, "--bind", "127.0.0.1", "--port", port, "--dir", directory, "--save", "",
-             "--appendonly", "yes", "--appendfsync", "everysec"], directory)
+             "--appendonly", "yes", "--appendfsync", "everysec", *options], directory)
         address = ("127.0.0.1", port)
         wait_until(process, "Redis", lambda: command(address, "PING") == "PONG")
         return System("Redis", [address], [process])

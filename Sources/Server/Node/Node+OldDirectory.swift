@@ -20,7 +20,7 @@ extension Node {
     /// other and form a second cluster with the same identity. So the stored addresses are asked.
     static func refuseCopy(
         _ past: Past, _ topology: Topology, _ description: MemberDescription,
-        _ configuration: Configuration
+        _ configuration: Configuration, _ tls: NodeTLS
     ) throws(StartFailure) {
         guard past.isUnverified, topology.members.count > 1,
             let own = topology.member(id: past.nodeID),
@@ -46,7 +46,7 @@ extension Node {
             let patienceMs = address == own.peerAddress ? 0 : copyPatienceMs
             let endNs = SystemClock.monotonicNs() + patienceMs * 1_000_000
             while case .copy(let place) = JoinClient.ask(
-                target, to: wish, as: description, secret: secret, loop: loop)
+                target, to: wish, as: description, secret: secret, tls: tls, loop: loop)
             {
                 guard SystemClock.monotonicNs() < endNs else {
                     throw StartFailure(
@@ -75,7 +75,7 @@ extension Node {
         let isListed =
             seeds.hasOwn || configuration.join.contains { known.contains($0.description) }
         guard past.isUnverified || !isListed else { return nil }
-        let joining = Joining(.look, configuration, seeds, at: sockets.peers, description, log)
+        let joining = Joining(.look, configuration, seeds, at: sockets, description, log)
         let mustFind = past.isUnverified && !isListed
         let told = mustFind ? try joining.run(founding: .never) : try joining.askOnce()
         if let told, told.clusterID == stored.clusterID { return told }

@@ -99,7 +99,7 @@ extension Node {
             // A directory that existed may be a volume whose content was lost.
             let rule: Joining.FoundingRule =
                 !seeds.isFirst ? .never : try mayFound(facts) ? .ifNoMemberRuns : .ifAllAreNew
-            joined = try Joining(.join, configuration, seeds, at: sockets.peers, description, log)
+            joined = try Joining(.join, configuration, seeds, at: sockets, description, log)
                 .run(founding: rule)
         }
         let topology: Topology

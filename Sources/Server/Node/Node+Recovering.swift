@@ -48,7 +48,7 @@ extension Node {
         }
         var random = SeededRandom.fromSystem()
         let description = describe(configuration, sockets, id: UniqueID(using: &random))
-        let joining = Joining(.look, configuration, seeds, at: sockets.peers, description, log)
+        let joining = Joining(.look, configuration, seeds, at: sockets, description, log)
         guard let topology = try joining.run(founding: .never) else {
             throw StartFailure("no member tells which one this node is")
         }

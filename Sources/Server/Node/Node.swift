@@ -39,8 +39,8 @@ public final class Node {
         let startedNs = SystemClock.monotonicNs()
         let descriptors = Descriptors(store.current, log)
         warnOfSettings(store, log)
-        let sockets = try NodeSockets(store.current, log)
-        let admin = try AdminPort(on: sockets.admin, store, log)
+        let sockets = try NodeSockets(store, log)
+        let admin = try AdminPort(on: sockets.admin, sockets.tls, store, log)
         do throws(StartFailure) {
             return try Node(store, log, descriptors, sockets, admin, startedNs: startedNs)
         } catch {
@@ -80,10 +80,10 @@ public final class Node {
             (topology, consensus) = try Self.findTopology(
                 configuration, sockets, past, description, facts, log)
             number = try Self.findNumber(past, topology, configuration)
-            try Self.refuseCopy(past, topology, description, configuration)
+            try Self.refuseCopy(past, topology, description, configuration, sockets.tls)
             try Self.finishFlush(topology, facts, log)
             services = try Self.makeServices(
-                store, log, storage, descriptors, past, topology,
+                store, log, storage, descriptors, sockets.tls, past, topology,
                 PeerAddresses(
                     own: number, at: description.addresses,
                     seeds: configuration.join.map(\.description)), startedNs: startedNs
@@ -121,25 +121,31 @@ public final class Node {
 
     // MARK: Starting
 
-    /// A terminal that is closed ends no server, hence the third one.
+    /// SIGHUP ends no server: it reloads the TLS certificates, as a change of their files does.
     private func watchSignals() {
         let stopSignal = stopSignal
         let log = log
+        let (tls, workers) = (services.tls, services.workers)
         let loop = services.hosts[0].loop
         loop.perform {
             for signal in [Signal.terminate, .interrupt] {
                 _ = SignalWatcher(signal, loop: loop) { stopSignal.signal() }
             }
             _ = SignalWatcher(.hangUp, loop: loop) {
+                if tls.mode != .no, workers.submit({ tls.reload() }) { return }
                 log.info("hang-up ignored: settings are changed by CONFIG SET", [:])
             }
+            let poll = Timer(loop: loop) {
+                if tls.mode != .no { _ = workers.submit { tls.poll() } }
+            }
+            poll.set(afterMs: 1000, repeatingEveryMs: 1000)
         }
     }
 
     private static func makeServices(
         _ store: ConfigurationStore, _ log: Log, _ storage: RocksDBStorage,
-        _ descriptors: Descriptors, _ past: Past, _ topology: Topology, _ addresses: PeerAddresses,
-        startedNs: UInt64,
+        _ descriptors: Descriptors, _ tls: NodeTLS, _ past: Past, _ topology: Topology,
+        _ addresses: PeerAddresses, startedNs: UInt64,
         requestStop: @escaping @Sendable () -> Void
     ) throws(StartFailure) -> NodeServices {
         let count = store.current.shardCount(cores: HostFacts.processorCount)
@@ -162,7 +168,7 @@ public final class Node {
         let services = NodeServices(
             configuration: store, log: log, storage: storage, descriptors: descriptors, past: past,
             topology: topology, addresses: addresses, startedAt: now, hosts: hosts,
-            mailboxes: mailboxes,
+            mailboxes: mailboxes, tls: tls,
             fail: { reason in
                 log.error("the node cannot go on", ["reason": .text(reason)])
                 StandardError.write("martlet: \(reason.printable)\n")

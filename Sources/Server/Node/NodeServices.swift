@@ -27,6 +27,7 @@ final class NodeServices: Sendable {
     let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
     let soleCopies = SoleCopyGuard()
     let descriptors: Descriptors
+    let tls: NodeTLS
     let clients = ClientRegistry()
     let logins = LoginGuard()
     let slowlog = Slowlog()
@@ -59,13 +60,15 @@ final class NodeServices: Sendable {
         configuration: ConfigurationStore, log: Log, storage: any StorageEngine,
         descriptors: Descriptors, past: Past, topology: Topology, addresses: PeerAddresses,
         startedAt: Now, hosts: [ShardHost],
-        mailboxes: [Mailbox<ShardMessage>], fail: @escaping @Sendable (String) -> Never,
+        mailboxes: [Mailbox<ShardMessage>], tls: NodeTLS,
+        fail: @escaping @Sendable (String) -> Never,
         requestStop: @escaping @Sendable () -> Void
     ) {
         self.configuration = configuration
         self.log = log
         self.storage = storage
         self.descriptors = descriptors
+        self.tls = tls
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts

@@ -14,8 +14,10 @@ struct NodeSockets {
     let advertised: MemberAddresses
     /// The first TCP address of `clients`.
     let clientAddress: SocketAddress
+    let tls: NodeTLS
 
-    init(_ configuration: Configuration, _ log: Log) throws(StartFailure) {
+    init(_ store: ConfigurationStore, _ log: Log) throws(StartFailure) {
+        let configuration = store.current
         func bind(_ wanted: ListenAddress, _ setting: String) throws(StartFailure)
             -> ListeningSocket
         {
@@ -43,6 +45,7 @@ struct NodeSockets {
             ?? Self.advertised([admin.address], peer, "admin-advertise", log)
         advertised = MemberAddresses(
             peer: peer.description, client: client.description, admin: administration.description)
+        tls = try NodeTLS(store, peerHost: peer.host, log)
     }
 
     /// The first address that other machines can reach, with the peer address's host in place of a

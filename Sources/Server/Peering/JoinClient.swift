@@ -63,7 +63,7 @@ final class JoinClient: StreamHandler {
     /// Asks the node at `address` and waits for its answer.
     static func ask(
         _ address: SocketAddress, to wish: Wish, as description: MemberDescription,
-        secret: [UInt8], loop: EventLoop, lookupMsMax: UInt64? = nil
+        secret: [UInt8], tls: NodeTLS, loop: EventLoop, lookupMsMax: UInt64? = nil
     ) -> Outcome {
         let answer = Mutex<Outcome?>(nil)
         let signal = Semaphore()
@@ -73,15 +73,17 @@ final class JoinClient: StreamHandler {
                 box.value.withLock { $0 = outcome }
                 signal.signal()
             }
-            client.start(address, loop, lookupMsMax: lookupMsMax)
+            client.start(address, tls, loop, lookupMsMax: lookupMsMax)
         }
         signal.wait()
         return box.value.withLock { $0 } ?? .failed("no answer")
     }
 
-    private func start(_ address: SocketAddress, _ loop: EventLoop, lookupMsMax: UInt64?) {
+    private func start(
+        _ address: SocketAddress, _ tls: NodeTLS, _ loop: EventLoop, lookupMsMax: UInt64?
+    ) {
         let timeoutMs = if case .probe = wish { Self.probeTimeoutMs } else { Self.timeoutMs }
-        stream = TCPStream.connect(
+        stream = tls.connect(
             loop: loop, to: address, timeoutMs: timeoutMs, lookupMsMax: lookupMsMax, handler: self)
         timer = Timer(loop: loop) { [self] in
             finish(.failed("no answer in time (is this its 'peer-listen'?)"))

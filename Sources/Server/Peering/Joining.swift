@@ -44,17 +44,18 @@ struct Joining {
     private let configuration: Configuration
     private let seeds: JoinList
     private let peers: ListeningSocket
+    private let tls: NodeTLS
     private let description: MemberDescription
     private let log: Log
 
     init(
         _ wish: JoinClient.Wish, _ configuration: Configuration, _ seeds: JoinList,
-        at peers: ListeningSocket, _ description: MemberDescription, _ log: Log
+        at sockets: NodeSockets, _ description: MemberDescription, _ log: Log
     ) {
         self.wish = wish
         self.configuration = configuration
         self.seeds = seeds
-        self.peers = peers
+        (peers, tls) = (sockets.peers, sockets.tls)
         self.description = description
         self.log = log
     }
@@ -65,7 +66,7 @@ struct Joining {
         do {
             let loop = try EventLoop(name: "joining")
             loop.start()
-            try JoiningPort.open(on: peers, loop)
+            try JoiningPort.open(on: peers, tls.acceptor(for: .peer), loop)
             return loop
         } catch {
             throw StartFailure(error.description)
@@ -78,7 +79,7 @@ struct Joining {
         defer { loop.stop() }
         for seed in seeds.members {
             let outcome = JoinClient.ask(
-                seed, to: wish, as: description, secret: secret, loop: loop)
+                seed, to: wish, as: description, secret: secret, tls: tls, loop: loop)
             if case .told(let topology) = outcome { return topology }
         }
         return nil
@@ -98,7 +99,7 @@ struct Joining {
             for seed in seeds.members {
                 let reason: String
                 let outcome = JoinClient.ask(
-                    seed, to: wish, as: description, secret: secret, loop: loop,
+                    seed, to: wish, as: description, secret: secret, tls: tls, loop: loop,
                     lookupMsMax: Self.lookupMsMax)
                 switch outcome {
                 case .told(let topology): return topology

@@ -11,11 +11,13 @@ final class JoiningPort: StreamHandler {
     static let refusal = "this node looks for a cluster itself"
 
     /// Listens on `socket`, beside whoever holds it.
-    static func open(on socket: ListeningSocket, _ loop: EventLoop) throws(PlatformError) {
+    static func open(
+        on socket: ListeningSocket, _ tls: TLSAcceptor, _ loop: EventLoop
+    ) throws(PlatformError) {
         _ = try loop.perform { () throws(PlatformError) in
             let listener = try TCPListener(socket, loop: loop) { accepted in
                 // A connection that breaks now is nobody's loss.
-                _ = try? TCPStream(accepted, loop: loop, handler: JoiningPort())
+                _ = try? TCPStream(accepted, loop: loop, tls: tls, handler: JoiningPort())
             }
             return Confined(listener, to: loop)
         }

@@ -16,8 +16,8 @@ struct PeerBacklog {
     static let laggingCountMax: UInt64 = 4096
 
     private(set) var isLagging = false
-    private var sent: UInt64 = 0
-    private var answered: UInt64 = 0
+    private(set) var sent: UInt64 = 0
+    private(set) var answered: UInt64 = 0
     private var sentMax = countMax
     /// How many had been sent at the last ticks of 10 ms: half the usual time-out of a request.
     private var sentAt = InlineArray<50, UInt64>(repeating: 0)

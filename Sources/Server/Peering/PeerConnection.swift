@@ -36,7 +36,8 @@ final class PeerConnection: StreamHandler {
     private var run: (id: UniqueID, life: UInt64)?
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
     /// Since the connection was opened, as long as it is no member's.
-    private var seconds = 0
+    private(set) var seconds = 0
+    private var plaintextGrace = PlaintextGrace()
     /// Whether nothing is read because the disk lags.
     private var isHeld = false
 
@@ -48,7 +49,8 @@ final class PeerConnection: StreamHandler {
         self.host = host
         self.services = services
         output = PeerOutput(dirty: dirty)
-        guard let stream = try? TCPStream(socket, loop: host.loop, handler: self) else {
+        let tls = services.tls.acceptor(for: .peer)
+        guard let stream = try? TCPStream(socket, loop: host.loop, tls: tls, handler: self) else {
             return nil
         }
         self.stream = stream
@@ -77,12 +79,18 @@ final class PeerConnection: StreamHandler {
 
     func close() { stream?.close() }
 
+    var isClosed: Bool { stream?.isClosed ?? true }
+    var isPlaintext: Bool { stream?.isPlaintext ?? false }
+
     /// Another run of the node has taken its place.
     func leaveRun(of id: UniqueID, before life: UInt64) {
         if let run, run.id == id, run.life < life { drop("a later run of the node has come") }
     }
 
     func secondPassed() {
+        if isPlaintext, plaintextGrace.endsWithThisSecond(services.tls.mode) {
+            return drop(PlaintextGrace.reason)
+        }
         let secondsMax: Int
         switch state {
         case .awaitingHello, .awaitingProof: secondsMax = Self.greetingSecondsMax
@@ -225,7 +233,10 @@ final class PeerConnection: StreamHandler {
             state = .member(hello.number)
             reader.sizeMax = PeerFrameReader.payloadSizeMax
             // Its requests may have to wait until this node has asked it something in turn.
-            if !host.isLinked(to: hello.number) { services.look(for: hello.number) }
+            // And if it speaks TLS now, this node's links to it can be encrypted too.
+            if !host.isLinked(to: hello.number) || stream.isEncrypted {
+                services.look(for: hello.number)
+            }
             castOutIfGone()
             guard case .outcast = state else { return }
             services.log.warn(

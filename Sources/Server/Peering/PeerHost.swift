@@ -46,6 +46,7 @@ protocol PeerServices: AnyObject, Sendable {
     var lives: PeerLives { get }
     var founding: Founding { get }
     var addresses: PeerAddresses { get }
+    var tls: NodeTLS { get }
     /// Connections of each loop that have not proven yet who they are.
     var strangersMax: Int { get }
     /// Whether peers are to be read from: not while what they write piles up for a disk that lags.

@@ -71,6 +71,8 @@ final class PeerLink: StreamHandler {
     private(set) var backlog = PeerBacklog()
     /// Requests that were not sent, since too much waited for the peer.
     private(set) var refusedCount: UInt64 = 0
+    private var switchover = TLSSwitchover()
+    private var plaintextGrace = PlaintextGrace()
 
     init(
         node: NodeNumber, nodeID: UniqueID, address: String, purpose: Purpose,
@@ -124,7 +126,7 @@ final class PeerLink: StreamHandler {
 
     /// Something was learnt about where the other side is.
     func look() {
-        guard !isReady else { return }
+        guard !isReady else { return switchover.tryAgainSoon() }
         tries = 0
         pauseMs = Self.pauseMsMin
         connect()
@@ -138,10 +140,12 @@ final class PeerLink: StreamHandler {
     func close() {
         state = .closed
         timer?.close()
+        switchover.reset()
         stream?.close()
     }
 
     func secondPassed() {
+        if isPlaintext { considerTLS() }
         guard isAwaiting else { return }
         silentSeconds += 1
         if silentSeconds > Self.doubtfulSecondsMax, purpose == .control {
@@ -162,7 +166,7 @@ final class PeerLink: StreamHandler {
             return retry()
         }
         state = .connecting
-        stream = TCPStream.connect(
+        stream = services.tls.connect(
             loop: host.loop, to: target, timeoutMs: Self.connectTimeoutMs,
             lookupMsMax: place == address ? Self.lookupMsMax : Self.roamingLookupMsMax,
             handler: self)
@@ -171,7 +175,8 @@ final class PeerLink: StreamHandler {
     // MARK: StreamHandler
 
     func streamConnected(_ stream: TCPStream) {
-        state = .greeting
+        guard stream === self.stream else { return switchover.connected(stream) }
+        if !switchover.isGreeting { state = .greeting }
         isAwaiting = true
         silentSeconds = 0
         reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
@@ -188,6 +193,7 @@ final class PeerLink: StreamHandler {
     }
 
     func streamReceived(_ stream: TCPStream, _ bytes: Span<UInt8>) {
+        guard stream === self.stream else { return stream.close() }
         isAwaiting = false
         silentSeconds = 0
         reader.append(bytes)
@@ -196,13 +202,16 @@ final class PeerLink: StreamHandler {
             case .needMore: return
             case .failed(let reason): return drop(reason)
             case .payload(let payload):
-                if isReady { receiveFrame(payload) } else { greet(payload, stream) }
+                let isGreeted = isReady && !switchover.isGreeting
+                if isGreeted { receiveFrame(payload) } else { greet(payload, stream) }
             }
         }
     }
 
     func streamClosed(_ stream: TCPStream, error: PlatformError?) {
+        if stream === switchover.stream { return switchFailed(error) }
         guard stream === self.stream else { return }
+        switchover.reset()
         let wasReady = isReady
         if wasReady, purpose == .control { services.lives.unlink(nodeID) }
         self.stream = nil
@@ -263,6 +272,9 @@ final class PeerLink: StreamHandler {
                 return leave(to: welcome.nodeID)
             }
             let isAdmitted = isOther || services.admit(nodeID, life: welcome.life)
+            guard !switchover.isGreeting || welcome.life == life else {
+                return drop("the node has restarted")
+            }
             life = welcome.life
             let proof = Cryptography.hmacSHA256(
                 key: secret,
@@ -276,6 +288,7 @@ final class PeerLink: StreamHandler {
                 return stream.closeWhenDrained()
             }
             guard isAdmitted else { return dismiss(stream) }
+            if switchover.isGreeting { return finishSwitch() }
             becomeReady(stream, clockNs: welcome.monotonicNs)
             if purpose == .control {
                 services.noteLink(to: nodeID, life: welcome.life, at: place)
@@ -374,6 +387,47 @@ final class PeerLink: StreamHandler {
         // Not the time of the pass, which may have begun long before the frame was made.
         clockHeardNs = SystemClock.monotonicNs()
         host.hearClock(of: node, remoteNs: clockNs, atNs: clockHeardNs)
+    }
+
+    // MARK: From plaintext to TLS
+
+    var isPlaintext: Bool { isReady && stream?.isPlaintext ?? false }
+
+    private func considerTLS() {
+        let mode = services.tls.mode
+        if plaintextGrace.endsWithThisSecond(mode) { return drop(PlaintextGrace.reason) }
+        guard switchover.isDueAfterThisSecond(mode), let target = stream?.peer else { return }
+        switchover.begin(
+            services.tls.connect(
+                loop: host.loop, to: target, timeoutMs: Self.connectTimeoutMs,
+                lookupMsMax: Self.lookupMsMax, mayUsePlaintext: false, handler: self))
+    }
+
+    /// To be called every 10 ms, when all that was sent has been flushed.
+    func continueSwitch() {
+        guard let successor = switchover.stream, stream?.isClosed == false,
+            switchover.mayTakeOver(backlog, output)
+        else { return }
+        stream?.closeWhenDrained()
+        stream = successor
+        output.stream = successor
+        streamConnected(successor)
+    }
+
+    private func finishSwitch() {
+        switchover.reset()
+        reader.sizeMax = PeerFrameReader.payloadSizeMax
+        output.release()
+    }
+
+    /// The link goes on in plaintext.
+    private func switchFailed(_ error: PlatformError?) {
+        switchover.failed()
+        output.release()
+        guard let error, host.index == 0, purpose == .requests else { return }
+        services.log.info(
+            "the link to a member stays unencrypted for now",
+            ["node": .integer(Int(node.rawValue)), "reason": .describing(error)])
     }
 
     private func drop(_ reason: String) {

@@ -18,11 +18,17 @@ final class PeerTable {
     private var accepted: [UInt64: PeerConnection] = [:]
     private var lastSerial: UInt64 = 0
     private let dirty = DirtyPeers()
+    private var hasTicked = false
     /// More than this waiting for one peer means that it does not read, and new requests to it are
     /// refused: this loop's part of `peer-queue-max`.
     var queueBytesMax = 0
 
     var acceptedCount: Int { accepted.count }
+
+    var plaintextCount: Int {
+        accepted.values.count { $0.isPlaintext }
+            + (links + controlLinks).count { $0?.isPlaintext ?? false }
+    }
 
     /// Opens links to every member that has none and closes those to nodes that have left.
     func update(
@@ -111,9 +117,15 @@ final class PeerTable {
     func accept(
         _ socket: AcceptedSocket, _ host: any PeerHost, _ services: any PeerServices
     ) {
-        let strangers = accepted.values.count { !$0.isProven }
-        // Who has not proven who he is must not take the descriptors of those who have.
-        guard strangers < max(1, services.strangersMax) else { return }
+        let strangers = accepted.values.filter { !$0.isProven && !$0.isClosed }
+        // Unauthenticated connections must not take the descriptors of members. Nor may stalled
+        // ones keep a member out, so the oldest makes room unless it has only just arrived.
+        if strangers.count >= max(1, services.strangersMax) {
+            guard let oldest = strangers.min(by: { $0.id.rawValue < $1.id.rawValue }),
+                oldest.seconds > 0
+            else { return }
+            oldest.close()
+        }
         lastSerial += 1
         let id = LinkID(loop: host.index, serial: lastSerial)
         guard let connection = PeerConnection(id: id, socket, host, services, dirty: dirty)
@@ -135,7 +147,13 @@ final class PeerTable {
     func forget(_ link: LinkID) { accepted[link.rawValue] = nil }
 
     /// Writes what this pass has queued, a frame a connection.
-    func flush(_ header: PeerFrameHeader) { dirty.flush(header) }
+    func flush(_ header: PeerFrameHeader) {
+        dirty.flush(header)
+        guard hasTicked else { return }
+        hasTicked = false
+        for link in links { link?.continueSwitch() }
+        for link in controlLinks { link?.continueSwitch() }
+    }
 
     func secondPassed() {
         for link in links + controlLinks { link?.secondPassed() }
@@ -145,6 +163,7 @@ final class PeerTable {
     /// To be called every 10 ms.
     func ticked() {
         for link in links { link?.ticked() }
+        hasTicked = true
     }
 
     /// Reads again from peers that had to wait for the disk.
@@ -216,10 +235,30 @@ final class PeerOutput {
     private var fullBytes = 0
     private var isDirty = false
     private let dirty: DirtyPeers
+    /// Frames that wait for `release`; nil while they are written at once.
+    private var held: [[UInt8]]?
+    private var heldBytes = 0
 
     init(dirty: DirtyPeers) { self.dirty = dirty }
 
-    var queuedBytes: Int { (stream?.queuedBytes ?? 0) + fullBytes + openBytes }
+    var queuedBytes: Int { (stream?.queuedBytes ?? 0) + fullBytes + openBytes + heldBytes }
+
+    /// Keeps frames back from now on.
+    func hold() { held = held ?? [] }
+
+    /// Writes the frames that were kept back to the present stream.
+    func release() {
+        let frames = held ?? []
+        (held, heldBytes) = (nil, 0)
+        for frame in frames { stream?.write(frame) }
+    }
+
+    @inline(__always)
+    private func write(_ frame: [UInt8], to stream: TCPStream) {
+        guard held != nil else { return stream.write(frame) }
+        heldBytes += frame.count
+        held?.append(frame)
+    }
 
     func append(_ message: PeerMessage, by view: PlacementView? = nil) {
         if openBytes >= Self.frameSizeMax || !writer.agrees(with: view) {
@@ -237,17 +276,18 @@ final class PeerOutput {
         isDirty = false
         guard let stream else { return clear() }
         if fullBytes > 0 {
-            for index in full.indices { stream.write(full[index].take(header: header)) }
+            for index in full.indices { write(full[index].take(header: header), to: stream) }
             full.removeAll()
             fullBytes = 0
         }
         if openBytes > 0 {
             openBytes = 0
-            stream.write(writer.take(header: header))
+            write(writer.take(header: header), to: stream)
         }
     }
 
     func clear() {
+        (held, heldBytes) = (nil, 0)
         full.removeAll()
         fullBytes = 0
         writer = PeerFrameWriter()

@@ -17,14 +17,18 @@ final class AdminPort: Sendable {
     private let server = Mutex<HTTPServer?>(nil)
 
     init(
-        on socket: ListeningSocket, _ store: ConfigurationStore, _ log: Log
+        on socket: ListeningSocket, _ tls: NodeTLS, _ store: ConfigurationStore, _ log: Log
     ) throws(StartFailure) {
         start = StartingNode(dataDirectory: store.current.dataDirectory)
         backend = Mutex(start)
         let logins = LoginGuard()
         do throws(PlatformError) {
-            let server = try HTTPServer(on: socket, probes: AdminRouter.probes) {
+            let acceptor: @Sendable () -> TLSAcceptor? = {
+                tls.mode == .no ? nil : tls.acceptor(for: .admin)
+            }
+            let server = try HTTPServer(on: socket, probes: AdminRouter.probes, tls: acceptor) {
                 [unowned self] request in
+                if let refusal = tls.refusal(of: request) { return refusal }
                 let backend = backend.withLock { $0 }
                 let router = AdminRouter(
                     backend: backend, configuration: store, logins: logins, log: log)

@@ -202,7 +202,9 @@ final class NodeAdmin: AdminBackend {
 
     func metrics() throws(AdminError) -> [Metric] {
         let readings = try services.collect(timeoutMs: Self.loopTimeoutMs) { ShardReading($0) }
+        let plaintext = try services.collect(timeoutMs: Self.loopTimeoutMs) { PlaintextCounts($0) }
         return NodeMetrics(services, number: number, readings).all
+            + services.tls.metrics(plaintext: plaintext)
     }
 }
 

@@ -53,6 +53,7 @@ protocol ClientServices: AnyObject, Sendable {
     var clients: ClientRegistry { get }
     var logins: LoginGuard { get }
     var slowlog: Slowlog { get }
+    var tls: NodeTLS { get }
     var addresses: PeerAddresses { get }
     /// For work that blocks.
     var workers: WorkerPool { get }

@@ -107,7 +107,8 @@ final class ClientSession: StreamHandler {
         lastActiveNs = desk.loop.now.monotonicNs
         (quorums, slotMap) = (SessionQuorums(desk), ClientSlotMap(desk.slotMap()))
         info = ClientInfo(id: desk.node.clients.nextID(), now: desk.loop.now)
-        guard let stream = try? TCPStream(socket, loop: desk.loop, handler: self) else {
+        let tls = desk.node.tls.acceptor(for: .client)
+        guard let stream = try? TCPStream(socket, loop: desk.loop, tls: tls, handler: self) else {
             return nil
         }
         self.stream = stream
@@ -151,7 +152,7 @@ final class ClientSession: StreamHandler {
             return refuseNode()
         }
         parser.append(bytes)
-        isReadFull = bytes.count == stream.readBytesNow
+        isReadFull = stream.isFullRead(of: bytes.count)
         process()
         desk.turns.note(inputBytes: bytes.count, passNs: desk.loop.now.monotonicNs)
         if desk.turns.isFull {
@@ -575,6 +576,11 @@ final class ClientSession: StreamHandler {
         {
             desk.node.log.info("closed an idle client", ["client": .text(info.address)])
             return close()
+        }
+        if configuration.tls == .yes, !isClosing, stream?.isPlaintext == true {
+            desk.node.log.info("closing a plaintext client", ["client": .text(info.address)])
+            isClosing = true
+            if pending.isEmpty { finish() }
         }
         tellOfRing()
         if quietSeconds > 0 { releaseSpare() }

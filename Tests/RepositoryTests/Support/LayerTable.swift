@@ -33,7 +33,7 @@ struct LayerTable {
 
     /// The targets of this repository that `target` may import.
     func allowed(for target: String) -> [String] {
-        if edges.contains(target) { return ["Essentials", "Records"] }
+        if edges.contains(target) { return ["Essentials", "Records", "TLS"] }
         guard let place = order.firstIndex(of: target) else { return [] }
         let lower = Array(order[..<place])
         return pure.contains(target) ? lower : lower + edges

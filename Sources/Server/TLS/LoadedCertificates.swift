@@ -1,0 +1,74 @@
+internal import MartletPlatform
+internal import MartletSettings
+internal import MartletTLS
+
+/// The TLS part of the configuration.
+struct TLSSettings: Equatable {
+    /// Stops a wrong path, such as a device, from filling the memory.
+    private static let fileBytesMax = 4 << 20
+
+    let mode: TLSMode
+    let clientAuthentication: TLSMode
+    let certificateFile: String
+    let keyFile: String
+    let caFile: String
+    let peerName: String?
+    let versions: ClosedRange<TLSContext.Version>
+
+    init(_ configuration: Configuration) {
+        mode = configuration.tls
+        clientAuthentication = configuration.tlsClientAuthentication
+        certificateFile = configuration.tlsCertificateFile
+        keyFile = configuration.tlsKeyFile
+        caFile = configuration.tlsCAFile
+        peerName = configuration.tlsPeerName.isEmpty ? nil : configuration.tlsPeerName
+        versions =
+            switch configuration.tlsProtocols {
+            case .both: .tls12 ... .tls13
+            case .tls12: .tls12 ... .tls12
+            case .tls13: .tls13 ... .tls13
+            }
+    }
+
+    /// Of the contents, not the times: Kubernetes replaces a secret by switching a link.
+    func digestOfFiles() -> [UInt8] {
+        [certificateFile, keyFile, caFile].flatMap { path in
+            // An unreadable file counts as empty here; loading it reports the cause.
+            Cryptography.sha256((try? FileSystem.read(path, bytesMax: Self.fileBytesMax)) ?? [])
+        }
+    }
+}
+
+/// A node's certificate, key and CAs, read and proved to work together.
+struct LoadedCertificates {
+    let settings: TLSSettings
+    let context: TLSContext
+    /// Taken before the files were loaded, so that a change meanwhile is noticed.
+    let digest: [UInt8]
+    /// In Unix seconds. For the CAs it is the earliest in the chain above the node's certificate.
+    let nodeExpiry: Int
+    let caExpiry: Int
+    /// The name that other nodes verify, and whether the certificate has it.
+    let peerName: String
+    let hasPeerName: Bool
+
+    init(_ settings: TLSSettings, peerName: String) throws(TLSError) {
+        self.settings = settings
+        self.peerName = peerName
+        digest = settings.digestOfFiles()
+        context = try TLSContext(
+            certificateFile: settings.certificateFile, keyFile: settings.keyFile,
+            caFile: settings.caFile, versions: settings.versions)
+        let expiry: [Int]
+        do throws(TLSError) {
+            expiry = try context.verifyOwnCertificate()
+        } catch {
+            throw TLSError(
+                "\(settings.certificateFile) is not a valid node certificate under the CAs in "
+                    + "\(settings.caFile): \(error)")
+        }
+        nodeExpiry = expiry.first ?? 0
+        caExpiry = expiry.dropFirst().min() ?? nodeExpiry
+        hasPeerName = (try? context.verifyOwnCertificate(name: peerName)) != nil
+    }
+}
