@@ -29,6 +29,7 @@ struct Joining {
     private let configuration: Configuration
     private let seeds: JoinList
     private let peers: ListeningSocket
+    private let tls: NodeTLS
     private let description: MemberDescription
     private let log: Log
     /// Gets the reason whenever a seed does not let the node in.
@@ -36,12 +37,12 @@ struct Joining {
 
     init(
         _ wish: JoinClient.Wish, _ configuration: Configuration, _ seeds: JoinList,
-        at peers: ListeningSocket, _ description: MemberDescription, _ log: Log
+        at sockets: NodeSockets, _ description: MemberDescription, _ log: Log
     ) {
         self.wish = wish
         self.configuration = configuration
         self.seeds = seeds
-        self.peers = peers
+        (peers, tls) = (sockets.peers, sockets.tls)
         self.description = description
         self.log = log
     }
@@ -52,7 +53,7 @@ struct Joining {
         do {
             let loop = try EventLoop(name: "joining")
             loop.start()
-            try JoiningPort.open(on: peers, loop)
+            try JoiningPort.open(on: peers, tls.acceptor(for: .peer), loop)
             return loop
         } catch {
             throw StartFailure(error.description)
@@ -72,7 +73,7 @@ struct Joining {
         defer { loop.stop() }
         for seed in seeds.members {
             let outcome = JoinClient.ask(
-                seed, to: wish, as: description, secret: secret, loop: loop)
+                seed, to: wish, as: description, secret: secret, tls: tls, loop: loop)
             if case .told(let topology) = outcome { return topology }
         }
         return nil
@@ -93,7 +94,7 @@ struct Joining {
                 guard !Lifecycle.shared.isStopRequested else { throw .interruption }
                 let reason: String
                 let outcome = JoinClient.ask(
-                    seed, to: wish, as: description, secret: secret, loop: loop,
+                    seed, to: wish, as: description, secret: secret, tls: tls, loop: loop,
                     lookupMsMax: Self.lookupMsMax)
                 switch outcome {
                 case .told(let topology): return topology
