@@ -60,7 +60,9 @@ struct CommandRules: Sendable {
             guard isStored else { throw error }
         }
         // The new rule overrides these completely.
-        rules.removeAll { $0.target == rule.target || $0.target.starts(with: rule.target + [Self.bar]) }
+        rules.removeAll {
+            $0.target == rule.target || $0.target.starts(with: rule.target + [Self.bar])
+        }
         if !isRedundant(rule) { rules.append(rule) }
         if let argument = rule.firstArgument, let command = rule.commands.first {
             return firstArguments.append((command, argument))

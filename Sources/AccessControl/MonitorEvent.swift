@@ -12,7 +12,8 @@ public struct MonitorEvent: Sendable {
     private let userID: UInt64
 
     /// Nil for an administrative command, which Redis does not show either.
-    public init?(_ arguments: some RequestArguments, by user: User, client: String, wallUs: UInt64) {
+    public init?(_ arguments: some RequestArguments, by user: User, client: String, wallUs: UInt64)
+    {
         let uses = CommandUse.all(in: arguments)
         guard let use = uses.last, !use.spec.flags.contains(.admin) else { return nil }
         var line = [UInt8]("\(wallUs / 1_000_000).")

@@ -58,10 +58,3 @@ struct Selector: Sendable {
         return nil
     }
 }
-
-extension CommandSpec {
-    /// Such as `FLUSHALL`: it writes to the keyspace and names no key.
-    fileprivate var writesEveryKey: Bool {
-        keys.isEmpty && categories.isSuperset(of: [.keyspace, .write])
-    }
-}

@@ -102,7 +102,10 @@ public final class AuditLog: Sendable {
         for event in Event.allCases {
             guard let count = tallies[event]?.dropped, count > 0 else { continue }
             write(
-                [("event", "dropped"), ("kind", .text(event.rawValue)), ("count", .integer(count))],
+                [
+                    ("event", "dropped"), ("kind", .text(event.rawValue)),
+                    ("count", .integer(count)),
+                ],
                 standsFor: count, of: event)
         }
     }
