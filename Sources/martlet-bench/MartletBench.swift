@@ -15,6 +15,7 @@ internal import MartletPlatform
             CommandLineTool.write(text)
             return .done
         }
+        options.user = Secrets.clientUser(options.user)
         options.password = try password(options)
         try options.tls.complete(from: ProgramEnvironment.all)
         options.tlsClient = try options.tls.makeClient()

@@ -65,7 +65,7 @@ struct Admittance {
         _ wish: JoinClient.Wish, as other: MemberDescription? = nil
     ) -> Joining {
         var joining = Joining(
-            wish, configuration, seeds, at: sockets.peers, other ?? description, log)
+            wish, configuration, seeds, at: sockets, other ?? description, log)
         joining.noteWait = noteWait
         return joining
     }

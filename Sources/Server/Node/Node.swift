@@ -85,7 +85,8 @@ public final class Node {
                 store, log, storage, descriptors, sockets.tls, past, topology,
                 PeerAddresses(
                     own: number, at: description.addresses,
-                    seeds: configuration.join.map(\.description)), startedNs: startedNs
+                    seeds: configuration.join.map(\.description)), startedNs: startedNs,
+                access: admin.access
             ) { Lifecycle.shared.requestStop() }
         } catch {
             Self.abandon(storage, facts, past, log)
@@ -141,7 +142,7 @@ public final class Node {
     private static func makeServices(
         _ store: ConfigurationStore, _ log: Log, _ storage: RocksDBStorage,
         _ descriptors: Descriptors, _ tls: NodeTLS, _ past: Past, _ topology: Topology,
-        _ addresses: PeerAddresses, startedNs: UInt64,
+        _ addresses: PeerAddresses, startedNs: UInt64, access: NodeAccess,
         requestStop: @escaping @Sendable () -> Void
     ) throws(StartFailure) -> NodeServices {
         let count = store.current.shardCount(cores: HostFacts.processorCount)
@@ -163,7 +164,7 @@ public final class Node {
         let now = Now(monotonicNs: startedNs, wallMs: SystemClock.wallMs())
         let services = NodeServices(
             configuration: store, log: log, storage: storage, descriptors: descriptors, past: past,
-            topology: topology, addresses: addresses, startedAt: now, hosts: hosts,
+            topology: topology, addresses: addresses, startedAt: now, access: access, hosts: hosts,
             mailboxes: mailboxes, tls: tls,
             fail: { reason in
                 log.error("the node cannot go on", ["reason": .text(reason)])
@@ -392,6 +393,7 @@ public final class Node {
         }
         for writer in services.lateWriters { writer.shutdown() }
         services.committer.shutdown()
+        services.access.audit.close()
         services.workers.shutdown()
         services.backgroundWorkers.shutdown()
         services.ingestWorker.shutdown()
