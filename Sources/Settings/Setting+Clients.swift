@@ -3,64 +3,63 @@ extension Setting {
         Setting(
             .clients, "maxclients", \.clientsMax, Count(1...1_000_000), default: "10000",
             isChangeable: true,
-            "how many clients may be connected",
+            "maximum number of client connections",
             """
-            Further ones get an error and are disconnected. Each takes one file descriptor, and so
-            do table files, logs, peers and admins, which have up to half of what the system gives
-            the process (ulimit -n) to themselves, at most 2048: where that leaves less than this,
-            fewer clients may connect, and the log says how many.
+            Further clients get an error and are disconnected. Each client needs one file
+            descriptor. Half of the process's limit (ulimit -n), at most 2048, is reserved for SST
+            files, logs, peers and the admin port. If the rest is less than this setting, the lower
+            limit applies and is logged at startup.
             """),
         Setting(
             .clients, "timeout", \.idleTimeoutSeconds, TimeSpan(.seconds, 0...31_536_000),
             default: "0", isChangeable: true,
-            "seconds after which an idle client is disconnected (0: never)",
+            "disconnect clients that are idle for this long (0: never)",
             """
-            Clients that pool connections rely on idle ones staying open: 0, or minutes.
+            Connection pools rely on idle connections staying open: use 0, or several minutes.
             """),
         Setting(
             .clients, "tcp-keepalive", \.keepaliveSeconds, TimeSpan(.seconds, 0...86_400),
             default: "300", isChangeable: true,
-            "seconds between probes of an idle connection (0: none)",
+            "interval of TCP keepalive probes (0: none)",
             """
-            Probes find clients that vanished without closing, and keep middleboxes from forgetting
-            the connection. A change counts for connections made after it.
+            Probes detect clients that vanished without closing, and keep middleboxes from dropping
+            the connection. A change applies to new connections.
             """),
         Setting(
             .clients, "value-max", \.valueBytesMax,
             ByteSize(1 << 10...128 << 20, toleratedMax: 512 << 20), default: "16mb",
             isChangeable: true, agreement: .same,
-            "the largest value",
+            "maximum size of a value",
             """
-            Larger ones are refused. A value is written, sent to replicas and read as a whole, so
-            large ones make everybody on the same shard wait: some 10 ms for 16mb. What healing
-            moves is never refused for its size, and concurrent values of one key travel together:
-            so none may be larger than a part of what a connection between nodes carries. With a
-            value of up to 512mb the node starts, warns, and uses 128mb.
+            Larger values are rejected. A value is written, replicated and read as a whole, so a
+            large one delays other requests on its shard: about 10 ms for 16mb. Repair never rejects
+            a value for its size, and the siblings of a key travel in one peer frame, which sets the
+            upper limit. A setting of up to 512mb is accepted with a warning and treated as 128mb.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),
             default: "64mb", isChangeable: true,
-            "the largest command, all its arguments together",
+            "maximum size of a command, including all arguments",
             """
-            A client that sends more is disconnected. At least 1mb more than 'value-max', or the
-            largest value could not be written.
+            A client that sends more is disconnected. It must exceed 'value-max' by at least 1mb, so
+            that the largest value can be written.
             """),
         Setting(
             .clients, "client-output-limit", \.clientOutputBytesMax, ByteSize(1 << 20...16 << 30),
             default: "64mb", isChangeable: true,
-            "replies that may wait for one client to read them",
+            "maximum unread reply bytes per client",
             """
-            A client that reads too slowly is disconnected when more are waiting. Higher than
-            'value-max', or the largest value could not be read.
+            A client that reads too slowly is disconnected above this limit. It must exceed
+            'value-max', so that the largest value can be read.
             """),
         Setting(
             .clients, "client-memory", \.clientMemoryBytesMax, ByteSize(16 << 20...16 << 40),
             default: "256mb", isChangeable: true,
-            "memory for the buffers of all clients together",
+            "memory limit for the buffers of all clients together",
             """
-            Commands half received or under way and replies half sent count. Past it the clients
-            that hold the most are disconnected, so that many slow ones cannot use up the machine's
-            memory. At least 'command-max' and 'client-output-limit'.
+            Counts partly received commands, commands in flight and unsent replies. Above the limit
+            the clients that use the most are disconnected. It must be at least 'command-max' and
+            'client-output-limit'.
             """),
     ]
 }

@@ -2,34 +2,32 @@ extension Setting {
     static let observation: [Setting] = [
         Setting(
             .observation, "log-level", \.logLevel, Choice(), default: "info", isChangeable: true,
-            "how much is logged",
+            "minimum severity of logged events",
             """
-            error: what needs an admin now. warn: what may soon. info: starts, stops, members coming
-            and going. debug: every connection and every step of the protocols; too much for a busy
-            server.
+            error: needs an operator now. warn: may need one soon. info: starts, stops and
+            membership changes. debug: every connection and protocol step; too much for a busy node.
             """),
         Setting(
             .observation, "log-format", \.logFormat, Choice(), default: "logfmt",
             isChangeable: true,
-            "how log lines are written",
+            "format of log lines",
             """
-            One line an event, to the standard error: `time=… level=info message="…" key=value`, or
-            the same as a JSON object.
+            One line per event on standard error: `time=… level=info message="…" key=value`, or the
+            same fields as a JSON object.
             """),
         Setting(
             .observation, "slowlog-log-slower-than", \.slowlogThresholdUs,
             Count(-1...3_600_000_000, placeholder: "US"), default: "10000", isChangeable: true,
-            "microseconds from which a command counts as slow",
+            "SLOWLOG threshold in microseconds",
             """
-            Slow commands are kept for SLOWLOG. 0 keeps every command, -1 none. The time includes
-            waiting for replicas.
+            0 records every command, -1 none. The time includes waiting for replicas.
             """),
         Setting(
             .observation, "slowlog-max-len", \.slowlogEntriesMax, Count(0...100_000),
             default: "128", isChangeable: true,
-            "how many slow commands SLOWLOG remembers",
+            "number of entries that SLOWLOG keeps",
             """
-            The oldest are dropped. Each takes up to some 4kb of memory.
+            The oldest entries are dropped. Each takes up to about 4kb of memory.
             """),
     ]
 }

@@ -2,137 +2,134 @@ extension Setting {
     static let replication: [Setting] = [
         Setting(
             .replication, "n", \.n, Count(1...9), default: "3", agreement: .founded,
-            "replicas of each key",
+            "replication factor",
             """
-            A cluster of fewer nodes keeps as many replicas as it has nodes. Storage, write traffic
-            and the work of repair grow with n. 3 lets one node be away while reads still see every
-            write (r + w > n), 5 lets two. 'martletctl replicas' changes it in a running cluster,
-            'martletctl keyspace' for the keys of a prefix.
+            A cluster with fewer than n nodes keeps one replica on each node. Storage, write traffic
+            and repair work grow with n. With majority quorums, 3 tolerates one failed node and 5
+            tolerates two. Change it in a running cluster with `martletctl replicas`, or for a key
+            prefix with `martletctl keyspace`.
             """),
         Setting(
             .replication, "r", \.r, ReplicaQuorum(), default: "QUORUM", isChangeable: true,
             agreement: .same,
-            "replicas that must answer a read",
+            "read quorum: replicas that must answer a read",
             """
-            QUORUM is more than half of the key's n. With r + w > n, a read sees every
-            acknowledged write that no network partition has kept from it; less is warned about.
-            With 1, reads are faster and may show an older value; with n, they fail when fewer than
-            n nodes are left. At most n, and capped to the replicas that a key really has. A
-            keyspace changes it for the keys of a prefix ('martletctl keyspace'), CONSISTENCY for
-            one connection, DGET for one read.
+            QUORUM is a majority of the key's n. With r + w > n, a read sees every acknowledged
+            write, unless fallback nodes took part (see 'pr' and 'pw'). The node warns about smaller
+            quorums. With 1, reads are faster but may be stale. At most n, and capped at the number
+            of replicas that the key has. Overridden by a keyspace (`martletctl keyspace`), by
+            CONSISTENCY for one connection, and by DGET or DCALL for one command.
             """),
         Setting(
             .replication, "w", \.w, ReplicaQuorum(), default: "QUORUM", isChangeable: true,
             agreement: .same,
-            "replicas that must store a write",
+            "write quorum: replicas that must store a write",
             """
-            Every write goes to all n; it is acknowledged when w have it, fallbacks included. QUORUM
-            is more than half of the key's n. With 1, an acknowledged write is lost if that one
-            disk dies before the others have it; with n, writes fail when fewer than n nodes are
-            left. At most n, and capped to the replicas that a key really has. A keyspace changes it
-            for the keys of a prefix ('martletctl keyspace'), CONSISTENCY for one connection, DPUT
-            for one write.
+            Every write is sent to all n replicas and acknowledged once w have stored it, counting
+            fallback nodes. QUORUM is a majority of the key's n. With 1, an acknowledged write is
+            lost if that one disk fails before the write is replicated. At most n, and capped at the
+            number of replicas that the key has. Overridden by a keyspace (`martletctl keyspace`),
+            by CONSISTENCY for one connection, and by DPUT or DCALL for one command.
             """),
         Setting(
             .replication, "pr", \.pr, Count(0...9), default: "0", isChangeable: true,
             agreement: .same,
-            "primaries among the r",
+            "primaries required in a read quorum",
             """
-            So many of the replicas that answer a read must be primaries of the key. 0 lets
-            fallbacks answer while primaries are away.
+            0 lets fallback nodes answer for unreachable primaries.
             """),
         Setting(
             .replication, "pw", \.pw, Count(0...9), default: "0", isChangeable: true,
             agreement: .same,
-            "primaries among the w",
+            "primaries required in a write quorum",
             """
-            So many of the replicas that store a write must be primaries of the key. 0 keeps writes
-            possible while primaries are away; pr + pw > n makes reads see writes through network
-            partitions, at the price of refusing both on the smaller side.
+            0 keeps writes available while primaries are unreachable (sloppy quorum). With pr + pw >
+            n, reads see all acknowledged writes even during a network partition, and the minority
+            side rejects requests.
             """),
         Setting(
             .replication, "dw", \.dw, Count(0...9), default: "0", isChangeable: true,
             agreement: .same,
-            "replicas among the w that must have it on disk",
+            "replicas that must fsync a write before it is acknowledged",
             """
-            So many replicas must have synced a write before it is acknowledged. With 'wal-sync
-            always' every one of the w has, so this matters only with a 'wal-sync' period.
+            With 'wal-sync always' all w replicas do, so this matters only if 'wal-sync' is an
+            interval.
             """),
         Setting(
             .replication, "request-timeout-ms", \.requestTimeoutMs,
             TimeSpan(.milliseconds, 10...600_000), default: "1000", isChangeable: true,
-            "how long a request waits for its replicas",
+            "time that a request waits for its replicas",
             """
-            After that the client gets -NOQUORUM with the number that had answered. A write that
-            failed so may still take effect later. Too low, and a pause of a disk or of the network
-            turns into errors; too high, and clients wait for what will not come, holding memory.
+            After it the client gets -NOQUORUM with the number that answered. A write that timed out
+            may still take effect. If it is too low, short disk or network stalls become errors; if
+            it is too high, doomed requests hold memory for longer.
             """),
         Setting(
             .replication, "clock-drift-max-ms", \.clockDriftMsMax,
             TimeSpan(.milliseconds, 10...86_400_000), default: "60000", isChangeable: true,
             agreement: .same,
-            "how far a node's clock may be from the members'",
+            "maximum offset of a node's clock from the cluster clock",
             """
-            Members share a clock, which deadlines and timestamps follow. A node whose own clock is
-            further from it does not coordinate, and timestamps further in the future are refused,
-            so that one wrong clock cannot win over everybody's concurrent writes for ever. Clocks
-            need not be exact: but with a bound below the drift that NTP leaves good nodes are
-            refused.
+            Expiry times and timestamps follow a clock that the members agree on. A node whose wall
+            clock is further from it coordinates no commands, and timestamps further in the future
+            are rejected, so that one wrong clock cannot win every conflict. Keep it above the error
+            that NTP leaves, or healthy nodes reject commands.
             """),
         Setting(
             .replication, "context-actors-max", \.contextActorsMax, Count(10...1000),
             default: "50", agreement: .same,
-            "how many writers the causal context of a key remembers",
+            "maximum number of actors in a key's causal context",
             """
-            Past this number the oldest are forgotten, which is counted in a metric. Too low, and
-            overwritten values may come back as siblings; too high, and keys that many nodes have
-            coordinated in turn grow large. A key has about n actors, plus one for each replacement
-            of a node.
+            A key gains one actor for each node that coordinates a write to it, and one more each
+            time such a node writes it after a restart. Above this limit the oldest actors are
+            pruned (martlet_context_actors_pruned_total). If it is too low, overwritten values may
+            reappear as siblings; if it is too high, records grow large.
             """),
         Setting(
             .replication, "hint-bytes-max", \.hintBytesMax, ByteSize(1 << 20...1 << 44),
             default: "1gb", isChangeable: true,
-            "what this node keeps for members that cannot be reached",
+            "disk space for hinted handoff",
             """
-            Writes that a member misses are kept as hints, by its peers, and handed over when it is
-            back. A key that is written often takes one record. Past this bound the hints that have
-            waited longest go, a partition at a time, which is logged and counted: the member then
-            stays behind there until it is repaired. Writes are never refused for it. The space
-            comes on top of the node's own data.
+            Writes for an unreachable member are stored as hints and delivered when it returns.
+            Repeated writes to a key share one hint. Above this limit the oldest hints are dropped,
+            a partition at a time, which is logged and counted; anti-entropy then repairs those
+            partitions. Writes are never rejected because of hints. The space is in addition to the
+            node's own data.
             """),
         Setting(
             .replication, "hint-age-max", \.hintAgeSecondsMax, TimeSpan(.seconds, 60...31_536_000),
             default: "604800", isChangeable: true,
-            "how long hints are kept for a member that does not come back",
+            "maximum age of a hint",
             """
-            Older ones go, a partition at a time, as past hint-bytes-max. A week covers a repair of
-            the machine. A write that was acknowledged by fallbacks alone is lost with its hints, so
-            keep them rather for too long: the space has its own bound.
+            Older hints are dropped, a partition at a time. The default is a week, enough to repair
+            a machine. A write that only fallback nodes acknowledged is lost with its hints, so
+            prefer a high value: 'hint-bytes-max' limits the space.
             """),
         Setting(
             .replication, "anti-entropy-period", \.antiEntropySeconds,
             TimeSpan(.seconds, 1...604_800), default: "300", isChangeable: true,
-            "how often replicas compare what they hold",
+            "interval between Merkle tree comparisons",
             """
-            Every two replicas compare each partition at least as often, and soon after one of them
-            was away. As long as nothing differs that is one small message and its answer. Keys that
-            one has missed are sent to it, as fast as clients do not feel it.
+            Each pair of replicas compares each partition at least this often, and soon after one of
+            them was unreachable. If nothing differs, that costs one small request and its response.
+            Missing keys are sent at the background rate.
             """),
         Setting(
             .replication, "scrub-period", \.scrubSeconds, TimeSpan(.seconds, 3600...31_536_000),
             default: "1209600", isChangeable: true,
-            "how long it takes to read all that is stored once",
+            "time for one full scrub of the stored data",
             """
-            Each record is read and checked in this time, slowly and evenly. One that the disk has
-            damaged is given back by other replicas.
+            Every record is read and verified once in this time, at an even rate. Corrupt records
+            are repaired from other replicas.
             """),
         Setting(
             .replication, "purge-rest", \.purgeRestSeconds, TimeSpan(.seconds, 10...31_536_000),
             default: "60", isChangeable: true,
-            "how long what is left of a deleted key stays at least",
+            "minimum time a tombstone is kept before it is purged",
             """
-            It goes when every replica has it and no member keeps hints that are older, however long
-            that takes. This is for what may still be on its way: longer than any request.
+            A tombstone is purged only when every replica has it and no member holds older hints,
+            however long that takes. This delay covers messages still in flight, so it must be
+            longer than any request.
             """),
     ]
 }

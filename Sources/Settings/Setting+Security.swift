@@ -13,39 +13,39 @@ extension Setting {
         Setting(
             .security, "password-file", \.passwordFile, Text(range: 0...4000, placeholder: "FILE"),
             default: "",
-            "a file whose first line is the password",
+            "file whose first line is the password",
             """
-            For mounted secrets, instead of 'password'. It is read once, at the start, and must not
-            be empty. CONFIG REWRITE never copies the password into the configuration file.
+            An alternative to 'password', for mounted secrets. It is read once, at startup, and must
+            not be empty. CONFIG REWRITE never copies the password into the configuration file.
             """),
         Setting(
             .security, "cluster-secret", \.clusterSecret, SharedKey(), default: "",
             agreement: .same,
-            "what the nodes of a cluster prove to one another",
+            "shared secret with which nodes authenticate each other",
             """
-            Two nodes talk only when each has proved that it knows the secret, which is never sent.
+            Each side of a peer connection proves that it knows the secret, which is never sent.
             Without one, any program that reaches 'peer-listen' can read and write all data.
             """),
         Setting(
             .security, "cluster-secret-file", \.clusterSecretFile,
             Text(range: 0...4000, placeholder: "FILE"), default: "",
-            "a file whose first line is the cluster secret",
+            "file whose first line is the cluster secret",
             """
-            Instead of 'cluster-secret'; it works like 'password-file'.
+            An alternative to 'cluster-secret'; it works like 'password-file'.
             """),
         Setting(
             .security, "protected-mode", \.isProtected, Flag(), default: "yes",
-            "refuse to listen beyond this machine without secrets",
+            "require secrets on addresses that other machines can reach",
             """
-            With yes, the server does not start when 'listen' or 'admin-listen' is reachable from
-            other machines and 'password' is empty, or 'peer-listen' is and 'cluster-secret' is
-            empty. Say no only where the network itself keeps strangers out.
+            With yes, the node does not start if 'listen' or 'admin-listen' is reachable from other
+            machines and 'password' is empty, or if 'peer-listen' is and 'cluster-secret' is empty.
+            Use no only on a network that is itself protected.
             """),
         Setting(
             .security, "flush", \.allowsFlush, Flag(), default: "no", isChangeable: true,
             "allow FLUSHALL and FLUSHDB",
             """
-            The two delete all data of all nodes. With no, they answer with an error.
+            Both commands delete all data on all nodes. With no, they return an error.
             """),
     ]
 }

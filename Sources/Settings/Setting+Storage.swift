@@ -3,71 +3,72 @@ extension Setting {
         Setting(
             .storage, "data-dir", \.dataDirectory, Text(range: 1...4000, placeholder: "DIRECTORY"),
             default: "./data",
-            "where the data is kept",
+            "directory for this node's data",
             """
-            The directory is made when it does not exist. One server at a time may use it. It also
-            keeps who this node is: a copy of it must never serve beside the original.
+            It is created if it does not exist. Only one process can use it at a time. It also holds
+            the node's identity, so a copy must never run beside the original.
             """),
         Setting(
             .storage, "wal-sync", \.walSync, SyncPolicyType(), default: "always",
-            "when a write is on disk",
+            "when the write-ahead log is synced to disk",
             """
-            always: before it is acknowledged; the writes that wait at the same time share one
-            fsync. A number of ms: within that time of it, so that a power failure may take a
-            replica's last writes; those that w other replicas have are not lost. 1000 is what Redis
-            calls everysec. A crash of the process alone loses nothing either way.
+            always: before a write is acknowledged; concurrent writes share one fsync. A number of
+            milliseconds: at that interval, so a power failure can lose a replica's latest writes,
+            though not the copies on other replicas. 1000 corresponds to Redis' everysec. A process
+            crash loses nothing either way.
             """),
         Setting(
             .storage, "memory", \.memoryBytes, ByteSize(64 << 20...16 << 40), default: "256mb",
-            "memory for caches and for writes on their way to disk",
+            "memory for caches and memtables",
             """
-            It is divided into a cache of decoded objects ('memory-object-cache-percent'), the
-            writes that no table file holds yet ('memory-memtable-percent'), a thirty-second for
-            the trees that replicas compare, and for the rest a cache of blocks of the table files
-            with their indexes and filters. Connections come on top ('client-memory'), and some
-            64mb for the program. Too low, and reads go to disk and compaction works more; too
-            high, and the kernel ends the process. The node warns at the start if this and 64mb
-            exceed the memory of its cgroup or machine.
+            Divided between the object cache ('memory-object-cache-percent'), memtables
+            ('memory-memtable-percent'), Merkle trees (1/32) and the block cache, which gets the
+            rest and includes indexes and filters. Client buffers ('client-memory') and about 64mb
+            for the program are extra. If it is too low, more reads go to disk and compaction works
+            harder; if it is too high, the kernel kills the process. The node warns at startup if
+            this plus 64mb exceeds the memory of its cgroup or machine.
             """),
         Setting(
             .storage, "memory-object-cache-percent", \.objectCachePercent, Count(5...80),
             default: "40",
-            "the part of 'memory' for decoded objects",
+            "share of 'memory' for the cache of decoded objects",
             """
-            Objects in this cache are read, and read before a write, without asking the storage
-            engine. With much data and evenly spread reads, blocks use the memory better.
+            Reads of cached objects, including the read before each write, bypass RocksDB. For
+            uniform reads over a large data set, the block cache uses memory better.
             """),
         Setting(
             .storage, "memory-memtable-percent", \.memtablePercent, Count(5...80), default: "25",
-            "the part of 'memory' for writes not yet in a table file",
+            "share of 'memory' for memtables",
             """
-            More of it makes fewer and larger table files, hence less compaction and a longer replay
-            of the log after a crash. Together with the object cache at most 90.
+            A larger share gives fewer, larger SST files, and so less compaction but a longer log
+            replay after a crash. At most 90 together with the object cache.
             """),
         Setting(
             .storage, "compression", \.compression, Choice(), default: "lz4",
-            "how blocks on disk are compressed",
+            "compression of SST blocks",
             """
-            lz4 costs little and pays for itself on slow disks. zstd is smaller and needs about
-            three times the CPU. none is right for values that are compressed already.
+            lz4 is cheap and pays for itself on slow disks. zstd compresses the bottom level, which
+            holds most of the data, with Zstandard and all other levels with LZ4; Zstandard is
+            smaller and needs about three times the CPU. Use none for values that are already
+            compressed.
             """),
         Setting(
             .storage, "background-threads", \.backgroundThreads, Automatic(Count(2...64)),
             default: "auto",
-            "threads that flush and compact",
+            "threads for memtable flushes and compaction",
             """
-            auto = max(2, cores / 2), at most 8. Too few, and a steady write load outruns compaction
-            until writes have to wait; too many take the shards' cores.
+            auto = max(2, cores / 2), at most 8. With too few, a steady write load outruns
+            compaction and writes stall; too many take CPU from the shards.
             """),
         Setting(
             .storage, "disk-floor", \.diskFloorBytes, ByteSize(0...1 << 40), default: "512mb",
             isChangeable: true,
-            "free disk space below which writes are refused",
+            "free disk space below which writes are rejected",
             """
-            Clients then get -DISKFULL for writes; reads and deletes go on, and writes again as soon
-            as there is space. It must leave room for the log and for compaction, which needs space
-            in order to free some: twice 'memory' or more. On a disk that is really full the storage
-            engine ends the process.
+            Clients then get -DISKFULL for writes, while reads and deletes continue. Writes resume
+            as soon as there is space. Leave room for the log and for compaction, which needs space
+            in order to free some: at least twice 'memory'. On a completely full disk RocksDB aborts
+            the process.
             """),
     ]
 }

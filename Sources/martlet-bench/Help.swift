@@ -12,7 +12,7 @@ enum Help {
         var out = """
             Usage: martlet-bench [OPTION]... WORKLOAD
 
-            Puts load on servers that speak the Redis protocol (or on etcd), and measures them.
+            Generates load for Redis-protocol servers or etcd, and measures throughput and latency.
 
             Workloads:
 

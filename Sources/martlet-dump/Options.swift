@@ -8,19 +8,19 @@ struct Options {
                martlet-dump import [OPTION]... FILE
                martlet-dump list FILE
 
-        'export' writes the keys of a cluster to FILE, each with its siblings, its context and its
-        deadline, while clients go on. It is no snapshot: each key is as it was when it was read.
-        'import' writes them into a cluster of any size, where they replace keys of the same
-        names. 'list' checks a dump and prints a line of JSON for each key, with bytes
-        percent-encoded. FILE may be - for the standard output or input.
+        'export' writes the keys of a running cluster to FILE, each with its siblings, causal
+        context and expiry. It is not a snapshot: each key is saved as it was when it was read.
+        'import' writes them to a cluster of any size, replacing keys of the same name. 'list'
+        verifies a dump and prints one line of JSON per key, with bytes percent-encoded. Use - as
+        FILE for standard output or input.
 
-        'import' and 'list' read gzip, and several dumps one behind the other. They fail at a dump
-        that is cut short or followed by anything else; 'import' then says how many keys it wrote.
+        'import' and 'list' also read gzip and concatenated dumps. They fail if a dump is truncated
+        or followed by anything else; 'import' then reports how many keys it wrote.
 
-        Contexts that clients have read before the export stay good. Not so where the cluster knows
-        a value as replaced or deleted, or has flushed or purged keys since it was written: such
-        keys get new contexts, and the import says how many. A DPUT with an old context leaves a
-        sibling there.
+        Contexts that clients read before the export stay valid, unless the target cluster knows a
+        value as superseded or deleted, or has flushed or purged keys since it was written. Such
+        keys get new contexts, and the import reports how many. A DPUT with an old context then
+        creates a sibling.
 
           --node HOST:PORT  where a node takes clients (default 127.0.0.1:7379); repeatable
           --match PATTERN   export only these keys, as for SCAN

@@ -34,14 +34,14 @@ struct Options: Sendable, Equatable {
                martlet-sim healing [--nodes N,...] [--partitions Q,...] [--json]
                martlet-sim moves [--nodes N] [--partitions Q] [--json]
 
-        Runs whole clusters of Martlet's engine in one process, in virtual time, and lets
-        everything go wrong: networks, disks, clocks, processes. Each run is drawn from one seed,
+        Runs whole clusters of Martlet's engine in one process, in virtual time, with faults
+        injected into networks, disks, clocks and processes. Each run is drawn from one seed,
         with a random subset of all faults and operator actions, and the same seed always gives the
-        same run. At the end it says what was put to the test, and which pairs never met.
+        same run. The summary lists what was exercised, and the pairs that never occurred.
 
           --seeds N         run N seeds (default \(seedsDefault))
           --seconds S       run seeds for S seconds instead
-          --first-seed S    begin with seed S (default: drawn by chance, and printed)
+          --first-seed S    begin with seed S (default: random, and printed)
           --kind KIND       only seeds of one kind, by what they are sure to have: data, moves
                             (members join, leave and are lost), pipelines (clients that send
                             hundreds of commands at once), flushes (and scans), agreement (who
@@ -52,26 +52,26 @@ struct Options: Sendable, Equatable {
           --seed N          run seed N alone, and print its last events if a rule is broken
           --trace           with --seed: print the last events in any case
           --events N        how many events to print (default 60)
-          --jobs J          run J seeds at once (default: one a processor)
-          --bugs            make each of the deliberate bugs in turn, and see that it is found
+          --jobs J          run J seeds at once (default: one per CPU)
+          --bugs            inject each known bug in turn, and check that it is found
           --bug NAME        the same with one of them; with --seed: run that seed with it
           --json            print the summary as JSON
           --help, -h        print this
           --version         print the version
 
-        'detector' measures failure detectors alone: what they cost and how soon they see, for each
+        'detector' measures the failure detector's traffic and detection time, for each
         number of nodes (default 5,20,50,100; 500 take a minute) and share of lost messages (default
         0, then 10).
 
-        'healing' measures replicas that compare what they hold: what that costs, and how soon a key
-        is found that some have missed, for each number of nodes (default 5,50,200; 1000 take
+        'healing' measures anti-entropy's traffic, and the time to repair a key that only one
+        replica has, for each number of nodes (default 5,50,200; 1000 take
         minutes) and of partitions (default 1024).
 
-        'moves' measures plans (default: 1000 nodes, 16384 partitions): the time to make them,
-        what they move, and what they write to the members' log. No data is copied: a node is
-        taken to get one vnode a second.
+        'moves' measures rebalancing plans (default: 1000 nodes, 16384 partitions): planning time,
+        vnodes moved and bytes written to the Raft log. No data is copied: a node is assumed to
+        receive one vnode per second.
 
-        Exit status: 0 every rule was kept (or, with --bugs, every bug was found), 1 not so,
+        Exit status: 0 no checker failed (or, with --bugs, every bug was found), 1 otherwise,
         2 wrong usage.
 
         """

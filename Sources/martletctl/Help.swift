@@ -4,7 +4,7 @@ enum Help {
         var out = """
             Usage: martletctl [OPTION]... COMMAND [ARGUMENT]...
 
-            Asks a Martlet node about itself and its cluster, and changes its settings.
+            Inspects and administers a Martlet cluster through the admin port of one node.
 
             Commands:
 

@@ -12,38 +12,38 @@ import Testing
             outcome.output == """
                 Usage: martletctl [OPTION]... COMMAND [ARGUMENT]...
 
-                Asks a Martlet node about itself and its cluster, and changes its settings.
+                Inspects and administers a Martlet cluster through the admin port of one node.
 
                 Commands:
-                  status                      The node, its cluster and the members.
-                  ring [--table]              How the partitions are placed on the nodes.
-                  hints                       What this node keeps for members that could not be reached.
-                  repair [now [NODE]] ...     How far replicas are known to hold the same, and what they were sent.
-                  explain KEY                 Where a key lives, and what each replica has of it.
-                  keyspace list|set|unset     Policies of keys by their prefixes.
-                  plan                        What is to move, and what that costs.
-                  commit [PLAN]               Begin the plan that is staged.
-                  pause [PLAN]                Stop copying partitions for now.
-                  resume [PLAN]               Go on with the plan that is paused.
+                  status                      Show the node, the cluster and its members.
+                  ring [--table]              Show the placement of partitions on nodes.
+                  hints                       Show the hints that this node holds for other members.
+                  repair [now [NODE]] ...     Show or trigger anti-entropy repair.
+                  explain KEY                 Show a key's replicas and what each one stores.
+                  keyspace list|set|unset     Set replication and quorums by key prefix.
+                  plan                        Show the rebalancing plan and its cost.
+                  commit [PLAN]               Start the staged plan.
+                  pause [PLAN]                Pause the running plan.
+                  resume [PLAN]               Resume the paused plan.
                   abort [PLAN]                Take back the changes of the plan.
-                  transfers                   Partitions on their way to other members.
-                  leave NODE...               Have members give up what they hold, and go.
-                  weigh NODE WEIGHT           Have a member hold more or less than others.
-                  zone NODE ZONE              Put a member into another failure domain.
-                  replace DEAD NEW            Have a member take the place of a lost one.
+                  transfers                   Show the progress of rebalancing.
+                  leave NODE...               Decommission nodes: move their data, then remove them.
+                  weigh NODE WEIGHT           Change a member's share of the data.
+                  zone NODE ZONE              Move a member to another failure domain.
+                  replace DEAD NEW            Replace a lost member with a new one.
                   partitions Q                Double the number of partitions.
-                  replicas N                  Give keys more or fewer replicas.
-                  forget [--plan] NODE...     Take out members that are lost for good.
+                  replicas N                  Change the replication factor.
+                  forget [--plan] NODE...     Remove members that are permanently lost.
                   remove [--plan] NODE...     The same as forget.
-                  recover [--plan] NODE...    Go on after the loss of most voters.
-                  backup DIRECTORY ...        Copy the data of all members, while they serve.
-                  autoscale THRESHOLD ...     Have nodes come and go with the load.
-                  balance [--period SECONDS]  Bytes and requests of each member, and better weights.
+                  recover [--plan] NODE...    Continue after losing a majority of the voters.
+                  backup DIRECTORY ...        Back up all members while they serve.
+                  autoscale THRESHOLD ...     Add and remove nodes as load changes.
+                  balance [--period SECONDS]  Show each member's load and suggest weights.
                   config get|set|rewrite ...  Show or change settings of the node.
-                  metrics [PATTERN]           What the node measures.
-                  placement NODE...           Work out a placement without a cluster.
-                  version                     The versions of martletctl and of the node.
-                  help [COMMAND]              This text, or how to use a command.
+                  metrics [PATTERN]           Show the node's metrics.
+                  placement NODE...           Compute a placement without a cluster.
+                  version                     Show the versions of martletctl and of the node.
+                  help [COMMAND]              Show this text, or the help of a command.
 
                 Options:
                   --admin HOST:PORT           The admin port of the node to ask: 127.0.0.1:7381.

@@ -28,14 +28,14 @@ enum MartletSpecs {
             categories: [.read, .keyspace, .slow],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly, .access])],
             complexity: "O(N) where N is the size of all siblings",
-            summary: "Get a key's record: its values, its deadline and its causal context"),
+            summary: "Get a key's record: its values, expiry and causal context"),
         CommandSpec(
             .dynamoImport, "dimport", arity: 3, group: .martlet, since: "0.1.0",
             flags: [.write, .denyoom],
             categories: [.write, .keyspace, .slow, .dangerous],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
             complexity: "O(N) where N is the size of all siblings",
-            summary: "Replace a key by an exported record, so that its contexts stay good"),
+            summary: "Replace a key with an exported record, keeping its contexts valid"),
         CommandSpec(
             .consistency, "consistency", arity: -1, group: .martlet, since: "0.1.0",
             flags: [.noscript, .loading, .stale, .fast],
@@ -47,13 +47,13 @@ enum MartletSpecs {
             flags: [.write, .noMulti],
             categories: [.write, .slow],
             complexity: "That of the command",
-            summary: "Run a command under quorums of its own, at most once, or after a context"),
+            summary: "Run a command with its own quorums, at most once, or after a context"),
         CommandSpec(
             .ringWatch, "ringwatch", arity: 1, group: .martlet, since: "0.1.0",
             flags: [.noscript, .loading, .stale, .fast],
             categories: [.fast],
             complexity: "O(N) where N is the number of members",
-            summary: "Be told by a push message when CLUSTER SLOTS may have changed"),
+            summary: "Receive a push message when CLUSTER SLOTS may have changed"),
         CommandSpec(
             .dynamoGlobal, "dglobal", arity: -2, group: .martlet, since: "0.1.0",
             flags: [.readonly],

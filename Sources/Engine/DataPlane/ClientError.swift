@@ -5,7 +5,7 @@ enum ClientError {
     static let abandoned = Reply.error(
         "TRYAGAIN keys were moved or flushed while the command ran")
     static let diskFull = Reply.error(
-        "DISKFULL the disk is nearly full: reads and deletes go on, writes wait")
+        "DISKFULL the disk is nearly full: only reads and deletes are accepted")
     static let unknownKey = Reply.error(
         "NOQUORUM no primary of the key answered, and no hint tells of it")
     static let uncovered = Reply.error(

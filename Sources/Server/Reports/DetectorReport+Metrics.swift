@@ -10,11 +10,11 @@ extension Metric {
         return totals + [
             .gauge(
                 "martlet_detector_health_score",
-                "How far this node distrusts its own probes: 0 is healthy, 8 the worst.",
+                "Lifeguard local health score of this node: 0 is healthy, 8 is the worst.",
                 Double(report.healthScore)),
             Metric(
                 "martlet_peer_liveness", .gauge,
-                "What the failure detector says of the member: 0 alive, 1 suspect, 2 dead.",
+                "The failure detector's state for the member: 0 alive, 1 suspect, 2 dead.",
                 report.peers.map {
                     MetricSample(Double($0.liveness.rawValue), ["node": "\($0.node)"])
                 }),
@@ -23,26 +23,32 @@ extension Metric {
 
     private static var counters: [(String, KeyPath<DetectorReport.Counters, UInt64>, String)] {
         [
-            ("messages", \.messages, "Messages that the failure detector has sent."),
-            ("probes", \.probes, "Members that were asked for a sign of life."),
-            ("acks", \.acks, "Probes that the member itself answered in time."),
+            ("messages", \.messages, "Messages sent by the failure detector."),
+            ("probes", \.probes, "Failure detector probes started."),
+            (
+                "acks", \.acks,
+                "Failure detector probes that the member answered directly and in time."
+            ),
             (
                 "indirect_probes", \.indirectProbes,
-                "Probes with which other members were asked to help."
+                "Failure detector probes repeated through other members."
             ),
             (
                 "indirect_acks", \.indirectAcks,
-                "Those of them that reached the member through another."
+                "Indirect probes that reached the member."
             ),
-            ("nacks", \.nacks, "Helpers that got no answer either."),
-            ("accusations", \.accusations, "Suspicions that this node has begun."),
-            ("suspicions", \.suspicions, "Suspicions, whoever began them."),
-            ("deaths", \.deaths, "Members that were taken for dead."),
-            ("returns", \.returns, "Members that came back from the dead."),
-            ("refutations", \.refutations, "Suspicions of this node that it has refuted."),
+            ("nacks", \.nacks, "Reports from other members that an indirect probe got no answer."),
+            ("accusations", \.accusations, "Suspicions of a member that this node started."),
+            (
+                "suspicions", \.suspicions,
+                "Times that a member became suspect, whichever node started the suspicion."
+            ),
+            ("deaths", \.deaths, "Times that a member was declared dead."),
+            ("returns", \.returns, "Times that a dead member became alive again."),
+            ("refutations", \.refutations, "Suspicions of this node that it refuted."),
             (
                 "pauses", \.pauses,
-                "Times that this node stood still for longer than 'probe-period-ms'."
+                "Times that this node stalled for longer than 'probe-period-ms'."
             ),
         ]
     }

@@ -47,23 +47,23 @@ struct NodeMetrics {
                 "Always 1; the labels give the version and the commit.",
                 [MetricSample(1, ["version": Release.version, "commit": Build.commit])]),
             .gauge(
-                "martlet_ready", "1 when the node serves requests, 0 when not.",
+                "martlet_ready", "1 if the node is ready to serve requests, else 0.",
                 services.unreadiness == nil ? 1 : 0),
             .gauge(
-                "martlet_start_time_seconds", "When the node started, in seconds since 1970.",
+                "martlet_start_time_seconds", "Start time of the node, in Unix seconds.",
                 Double(services.startedAt.wallMs) / 1000),
             .gauge(
                 "martlet_uptime_seconds", "Seconds since the node started.",
                 Double(uptimeNs) / 1e9),
             .total(
                 "martlet_unclean_starts_total",
-                "Starts of this data directory after a run that had not ended in order.",
+                "Starts of this data directory after an unclean shutdown.",
                 services.uncleanStarts),
             .gauge(
-                "martlet_resident_memory_bytes", "Memory of the process that is in RAM.",
+                "martlet_resident_memory_bytes", "Resident memory of the process.",
                 Double(ProcessFacts.residentBytes)),
             Metric(
-                "martlet_cpu_seconds_total", .counter, "Processor time of all threads.",
+                "martlet_cpu_seconds_total", .counter, "CPU time of all threads.",
                 [
                     MetricSample(user, ["mode": "user"]),
                     MetricSample(system, ["mode": "system"]),
@@ -79,7 +79,7 @@ struct NodeMetrics {
         [
             .counter(
                 "martlet_log_lines_dropped_total",
-                "Log lines that were not written because the reader was behind.",
+                "Log lines dropped because the log's reader was too slow.",
                 services.log.droppedCount)
         ]
     }
@@ -89,21 +89,21 @@ struct NodeMetrics {
     private var clients: [Metric] {
         let clients = services.clients
         return [
-            .gauge("martlet_clients", "Clients that are connected.", Double(clients.count)),
+            .gauge("martlet_clients", "Connected clients.", Double(clients.count)),
             .total(
-                "martlet_client_connections_total", "Connections that clients have opened.",
+                "martlet_client_connections_total", "Client connections accepted.",
                 clients.receivedCount),
             .total(
                 "martlet_client_rejections_total",
-                "Connections refused because there were 'maxclients' already.",
+                "Client connections rejected because 'maxclients' was reached.",
                 clients.rejectedCount),
             .total(
                 "martlet_client_evictions_total",
-                "Clients closed because all together held more than 'client-memory'.",
+                "Clients disconnected because all buffers together exceeded 'client-memory'.",
                 clients.evictedCount),
             .gauge(
                 "martlet_client_buffer_bytes",
-                "Commands half received and replies half sent, of all clients together.",
+                "Size of the input and output buffers of all clients.",
                 Double(clients.bufferedBytes)),
             .total(
                 "martlet_client_received_bytes_total", "Bytes received from clients.",
@@ -123,11 +123,11 @@ struct NodeMetrics {
                 perShard { Double($0.figures.commands) }),
             Metric(
                 "martlet_command_duration_seconds", .histogram,
-                "Time from a command's arrival to its answer.",
+                "Time from a command's arrival to its reply.",
                 [MetricSample(latencies.seconds)]),
             Metric(
                 "martlet_error_replies_total", .counter,
-                "Errors that clients were answered, by the first word.",
+                "Error replies sent to clients, by error code.",
                 errors.map { MetricSample(Double($0.value), ["code": $0.key]) }),
         ]
     }
@@ -142,170 +142,168 @@ struct NodeMetrics {
 
     private static var counters: [(String, KeyPath<ShardCounters, UInt64>, String)] {
         [
-            ("reads", \.reads, "Commands that this node has coordinated and that wrote nothing."),
-            ("writes", \.writes, "Commands that this node has coordinated and that wrote."),
-            ("key_hits", \.keysFound, "Keys that commands which only read have found a value of."),
-            ("key_misses", \.keysMissed, "Keys that such commands have found no value of."),
+            ("reads", \.reads, "Commands coordinated here that wrote nothing."),
+            ("writes", \.writes, "Commands coordinated here that wrote."),
+            ("key_hits", \.keysFound, "Keys that read-only commands found."),
+            ("key_misses", \.keysMissed, "Keys that read-only commands did not find."),
             (
                 "forwards", \.forwards,
-                "Commands handed to a replica, since this node holds none of their keys."
+                "Commands forwarded to a replica of their key."
             ),
-            ("replica_reads", \.replicaReads, "Copies that other coordinators asked about."),
-            ("replica_writes", \.replicaWrites, "Writes taken over from other coordinators."),
+            ("replica_reads", \.replicaReads, "Replica reads served for other coordinators."),
+            ("replica_writes", \.replicaWrites, "Replica writes stored for other coordinators."),
             (
                 "quorum_failures", \.quorumFailures,
-                "Commands that too few replicas answered in time: -NOQUORUM."
+                "Commands that failed with NOQUORUM because too few replicas answered."
             ),
             (
                 "read_mismatches", \.mismatches,
-                "Copies that differed from the coordinator's in a read, and were merged."
+                "Replica responses to reads that differed from the coordinator's copy."
             ),
             (
                 "read_repairs", \.repairs,
-                "Objects sent to replicas that were behind, while the client waited."
+                "Read repairs sent while the client waited."
             ),
             (
                 "read_repairs_background", \.backgroundRepairs,
-                "Objects sent to replicas that were behind, after the client was answered."
+                "Read repairs sent after the reply to the client."
             ),
             (
                 "read_repairs_failed", \.repairsFailed,
-                "Objects sent to replicas that were behind and that did not acknowledge them."
+                "Read repairs that the replica did not acknowledge."
             ),
             (
                 "hedges", \.hedges,
-                "Replicas asked beside others that were later than their own 99th percentile."
+                "Hedged reads sent because a replica exceeded its 99th percentile latency."
             ),
-            ("hedges_won", \.hedgesWon, "Those of them that answered before the late one."),
+            ("hedges_won", \.hedgesWon, "Hedged reads that answered first."),
             (
                 "hedges_denied", \.hedgesDenied,
-                "Times a late read asked no other replica, as 5 % of the reads had done so."
+                "Hedged reads skipped because the budget of 5 % of reads was used up."
             ),
             (
                 "replica_probes", \.probes,
-                "Slow replicas asked beside a read, only to know whether they still are."
+                "Extra reads sent to slow replicas to measure their latency."
             ),
             (
                 "siblings", \.siblingsMade,
-                "Writes after which a key had several concurrent values."
+                "Writes that left a key with several concurrent values."
             ),
             (
                 "coverings", \.coverings,
-                "Overwrites that had to remove, once more, what their coordinator had not known."
+                "Overwrites that needed a second round for values their coordinator had not seen."
             ),
             (
                 "context_actors_pruned", \.actorsPruned,
-                "Actors cut from causal contexts that had more than 'context-actors-max'."
+                "Actors pruned from causal contexts that exceeded 'context-actors-max'."
             ),
             (
                 "amnesias", \.amnesias,
-                "Times this node met writes of its own that it had forgotten, and went on "
-                    + "under new actors."
+                "Times this node found writes of its own that it had lost, and changed actors."
             ),
             (
                 "peer_refusals", \.refusals,
-                "Requests of peers that were refused, and own ones that peers refused."
+                "Peer requests refused by this node, and its own requests refused by peers."
             ),
             (
                 "timestamps_refused", \.stampsRefused,
-                "Writes refused because their clock was past 'clock-drift-max-ms' ahead."
+                "Writes rejected for a timestamp more than 'clock-drift-max-ms' ahead."
             ),
             (
                 "timestamps_settled", \.stampsSettled,
-                "Objects found with timestamps that no right clock can have given, and mended."
+                "Stored objects whose impossible future timestamps were reset."
             ),
             (
                 "clock_refusals", \.clockRefusals,
-                "Commands refused since this node's clock is wrong."
+                "Commands rejected because this node's clock is wrong."
             ),
             (
                 "corrupt_records", \.corruptRecords,
-                "Records that could not be read from the disk, or not be decoded."
+                "Records that could not be read from disk or decoded."
             ),
             (
                 "actors_renewed", \.actorsRenewed,
-                "Keys on which this node went on under a new actor, since their own records told "
-                    + "too little."
+                "Keys given a new actor because their record may lack this node's earlier dots."
             ),
             (
                 "records_healed", \.recordsHealed,
-                "Records that could not be read and were got back from other replicas."
+                "Unreadable records repaired from other replicas."
             ),
-            ("expirations", \.expirations, "Values dropped here because their time was over."),
+            ("expirations", \.expirations, "Values dropped on this node because they expired."),
             (
                 "overloads", \.overloads,
-                "Requests turned away because too many were under way or waited for the disk."
+                "Requests rejected because too many were in flight or waiting for the disk."
             ),
             (
                 "late_drops", \.lateDrops,
-                "Requests dropped because whoever had sent them waited no longer."
+                "Requests dropped because their sender's timeout had passed."
             ),
             (
                 "postponements", \.postponements,
-                "Commands on large values that waited for another pass of the loop."
+                "Commands on large values deferred to a later pass of the event loop."
             ),
             (
                 "sloppy_writes", \.sloppyWrites,
-                "Fallbacks asked to keep a write for a primary that did not take it."
+                "Writes sent to a fallback node in place of an unavailable primary."
             ),
             (
                 "stand_ins", \.standIns,
-                "Commands coordinated as a fallback, since no primary of the key could be reached."
+                "Commands coordinated as a fallback node because no primary was reachable."
             ),
-            ("stand_in_writes", \.standInWrites, "Writes among them."),
-            ("hints_stored", \.hintsStored, "Hints stored, or merged into stored ones."),
-            ("hints_delivered", \.hintsDelivered, "Hints handed over and removed."),
-            ("hints_taken", \.hintsTaken, "Hints that other nodes have handed over to this one."),
+            ("stand_in_writes", \.standInWrites, "Writes coordinated as a fallback node."),
+            ("hints_stored", \.hintsStored, "Hints stored, or merged into stored hints."),
+            ("hints_delivered", \.hintsDelivered, "Hints delivered and deleted."),
+            ("hints_taken", \.hintsTaken, "Hints that other nodes delivered to this node."),
             (
                 "hints_dropped", \.hintsDropped,
-                "Hints given up past 'hint-bytes-max' or 'hint-age-max', or unreadable."
+                "Hints dropped for exceeding 'hint-bytes-max' or 'hint-age-max', or unreadable."
             ),
-            ("hint_ranges_dropped", \.hintRangesDropped, "Partitions whose hints were given up."),
+            ("hint_ranges_dropped", \.hintRangesDropped, "Partitions whose hints were dropped."),
             (
                 "anti_entropy_questions", \.treeQuestions,
-                "Messages that asked another replica what differs. Each was answered."
+                "Merkle tree requests sent to other replicas and answered."
             ),
             (
                 "anti_entropy_exchanges", \.exchanges,
-                "Partitions that were compared with another replica's."
+                "Anti-entropy comparisons of a partition with another replica."
             ),
             (
                 "anti_entropy_equal", \.exchangesEqual,
-                "Times that a partition was found to be the same at another replica."
+                "Anti-entropy comparisons that found a partition equal on both replicas."
             ),
             (
                 "anti_entropy_segments_differing", \.segmentsDiffering,
-                "Leaves of trees that differed from another replica's."
+                "Merkle tree leaves that differed from another replica's."
             ),
             (
                 "anti_entropy_keys_repaired", \.keysRepaired,
-                "Keys that another replica had missed, and was sent."
+                "Keys sent to other replicas by anti-entropy."
             ),
             (
                 "anti_entropy_bytes_repaired", \.bytesRepaired,
-                "Bytes of keys and values among them."
+                "Bytes of keys and values sent to other replicas by anti-entropy."
             ),
-            ("moves_keys_streamed", \.keysStreamed, "Keys sent in bulk to who gets a partition."),
-            ("moves_bytes_streamed", \.bytesStreamed, "Bytes of their records."),
+            ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
+            ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
             (
                 "moves_keys_shed", \.keysShed,
-                "Keys deleted here, since their keyspace is kept by fewer replicas, or by others."
+                "Keys deleted because this node no longer replicates their keyspace."
             ),
-            ("trees_counted", \.treesCounted, "Trees made by reading what is stored."),
+            ("trees_counted", \.treesCounted, "Merkle trees rebuilt from stored data."),
             (
                 "tree_segments_corrected", \.segmentsCorrected,
-                "Leaves of trees that were not what is stored: the disk has lost or changed it."
+                "Merkle tree leaves that did not match the stored data, a sign of corruption."
             ),
             (
                 "tombstones_purged", \.tombstonesPurged,
-                "Deleted and expired keys whose last traces all replicas have dropped."
+                "Tombstones of deleted and expired keys purged on this node."
             ),
             (
                 "actors_retired", \.actorsRetired,
-                "Actors of members that are gone, which contexts of living keys have lost."
+                "Actors of former members removed from causal contexts."
             ),
-            ("object_cache_hits", \.cacheHits, "Objects found in memory."),
-            ("object_cache_misses", \.cacheMisses, "Objects that had to be loaded."),
+            ("object_cache_hits", \.cacheHits, "Object cache hits."),
+            ("object_cache_misses", \.cacheMisses, "Object cache misses."),
         ]
     }
 
@@ -316,39 +314,40 @@ struct NodeMetrics {
         let lateWriters = services.lateWriters
         return [
             Metric(
-                "martlet_requests_in_flight", .gauge, "Requests that wait for replicas.",
+                "martlet_requests_in_flight", .gauge, "Requests waiting for replicas.",
                 perShard { Double($0.figures.inFlight) }),
             Metric(
                 "martlet_requests_waiting_for_disk", .gauge,
-                "Requests that wait until their object is in memory.",
+                "Requests waiting for their object to be read from disk.",
                 perShard { Double($0.figures.parked) }),
             Metric(
-                "martlet_object_cache_bytes", .gauge, "Decoded objects held in memory.",
+                "martlet_object_cache_bytes", .gauge, "Size of the cache of decoded objects.",
                 perShard { Double($0.figures.cacheBytes) }),
             Metric(
-                "martlet_mailbox_messages", .gauge, "Messages that wait for a shard's loop.",
+                "martlet_mailbox_messages", .gauge, "Messages queued for a shard's event loop.",
                 mailboxes.enumerated().map { index, mailbox in
                     MetricSample(Double(mailbox.count), ["shard": "\(index)"])
                 }),
             Metric(
                 "martlet_late_batches_total", .counter,
-                "Write batches that had to wait for the storage engine.",
+                "Write batches delayed by a RocksDB write stall.",
                 lateWriters.enumerated().map { index, writer in
                     MetricSample(Double(writer.count), ["shard": "\(index)"])
                 }),
             Metric(
-                "martlet_late_batch_bytes", .gauge, "Write batches that wait now.",
+                "martlet_late_batch_bytes", .gauge,
+                "Size of the write batches now delayed by a RocksDB write stall.",
                 lateWriters.enumerated().map { index, writer in
                     MetricSample(Double(writer.queuedBytes), ["shard": "\(index)"])
                 }),
             .gauge(
-                "martlet_disk_tasks_waiting", "Reads and scans that wait for an I/O thread.",
+                "martlet_disk_tasks_waiting", "Reads and scans waiting for an I/O thread.",
                 Double(services.workers.queuedCount + services.backgroundWorkers.queuedCount)),
             .gauge(
-                "martlet_keys", "Keys with a value that this node holds, about.",
+                "martlet_keys", "Estimated number of live keys on this node.",
                 Double(keys.live)),
             .gauge(
-                "martlet_keys_expiring", "Those of them with a deadline, about.",
+                "martlet_keys_expiring", "Estimated number of keys with an expiry on this node.",
                 Double(keys.expiring)),
         ]
     }
@@ -363,14 +362,16 @@ struct NodeMetrics {
                 figures.map { MetricSample(value($0), ["node": "\($0.target)"]) })
         }
         return [
-            gauge("martlet_hints", "Writes kept for the member.") { Double($0.records) },
-            gauge("martlet_hint_bytes", "What they take.") { Double($0.bytes) },
-            gauge("martlet_hint_age_seconds", "How long the oldest of them waits.") {
+            gauge("martlet_hints", "Hints stored for the member.") { Double($0.records) },
+            gauge("martlet_hint_bytes", "Size of the hints stored for the member.") {
+                Double($0.bytes)
+            },
+            gauge("martlet_hint_age_seconds", "Age of the oldest hint for the member.") {
                 Double($0.ageMs(nowNs: nowNs) ?? 0) / 1000
             },
             gauge(
                 "martlet_hint_dirty_partitions",
-                "Partitions of which the member misses hints that were given up."
+                "Partitions in which hints for the member were dropped."
             ) { Double($0.dirty.count) },
         ]
     }
@@ -386,11 +387,11 @@ struct NodeMetrics {
         return [
             gauge(
                 "martlet_anti_entropy_age_seconds",
-                "The longest that a partition has gone without being found the same at the member."
+                "Longest time since a shared partition was found equal on the member."
             ) { Double(nowNs - min(nowNs, $0.staleNs)) / 1e9 },
             gauge(
                 "martlet_anti_entropy_held_back",
-                "Partitions that something keeps from being known to be the same at the member."
+                "Partitions whose comparison with the member is blocked or overdue."
             ) { Double($0.heldBack) },
         ]
     }
@@ -399,14 +400,14 @@ struct NodeMetrics {
         let figures = PurgeFigures.sum(readings.map(\.purge))
         return [
             .gauge(
-                "martlet_tombstones", "Deleted and expired keys of which this node keeps traces.",
+                "martlet_tombstones", "Tombstones of deleted and expired keys on this node.",
                 Double(figures.tombstones)),
             .gauge(
                 "martlet_tombstones_age_seconds",
-                "The longest that they have waited for their proof, where this node sees to it.",
+                "Age of the oldest unpurged tombstone in partitions whose purge this node leads.",
                 Double(figures.ageNs) / 1e9),
             .gauge(
-                "martlet_tombstones_held_back", "Partitions in which some member keeps them there.",
+                "martlet_tombstones_held_back", "Partitions in which a member blocks tombstone GC.",
                 Double(figures.heldBack.reduce(0) { $0 + $1.partitions })),
         ]
     }
@@ -427,28 +428,28 @@ struct NodeMetrics {
     private var members: [Metric] {
         [
             .gauge(
-                "martlet_topology_epoch", "The version of the topology that this node goes by.",
+                "martlet_topology_epoch", "Epoch of the topology that this node uses.",
                 Double(state.topology.epoch)),
             .gauge(
-                "martlet_keyspaces", "Keyspaces of the cluster, as this node knows them.",
+                "martlet_keyspaces", "Keyspaces in this node's topology.",
                 Double(state.topology.keyspaces.count)),
             .gauge(
-                "martlet_members", "Members of the cluster, this node included.",
+                "martlet_members", "Members of the cluster, including this node.",
                 Double(state.topology.members.count)),
             .gauge(
                 "martlet_partitions_held", "Partitions that this node replicates.",
                 Double(heldPartitions)),
             .gauge(
                 "martlet_partitions_moving",
-                "Partitions that this node is about to get or to give up.",
+                "Partitions being moved to or from this node.",
                 Double(movingPartitions)),
             .gauge(
                 "martlet_partitions_unavailable",
-                "Partitions of which this node reaches too few replicas for 'r' or 'w'.",
+                "Partitions with too few reachable replicas for 'r' or 'w'.",
                 Double(state.unavailablePartitions(configuration, own: number))),
             .gauge(
                 "martlet_writes_held",
-                "1 while writes are held because members join or leave, else 0.",
+                "1 while writes are paused for a membership change, else 0.",
                 readings.contains { $0.areWritesHeld } ? 1 : 0),
         ]
     }
@@ -470,11 +471,11 @@ struct NodeMetrics {
         return [
             Metric(
                 "martlet_peer_reachable", .gauge,
-                "1 when all shards are connected to the member, else 0.",
+                "1 if all shards are connected to the member, else 0.",
                 samples { reachable.contains($0) ? 1 : 0 }),
             Metric(
                 "martlet_peer_queued_bytes", .gauge,
-                "Requests to the member that the network has not taken yet.",
+                "Bytes queued for sending to the member.",
                 samples { Double(PeerQueue.sum(readings, of: $0).bytes) }),
             Metric(
                 "martlet_peer_requests_outstanding", .gauge,
@@ -482,15 +483,14 @@ struct NodeMetrics {
                 samples { Double(PeerQueue.sum(readings, of: $0).requests) }),
             Metric(
                 "martlet_peer_lagging", .gauge,
-                "1 when the member has left requests unanswered for half a second, and gets few "
-                    + "more, else 0.",
+                "1 if the member has left requests unanswered for 0.5 s and is throttled, else 0.",
                 samples { PeerQueue.sum(readings, of: $0).isLagging ? 1 : 0 }),
             Metric(
                 "martlet_peer_requests_refused_total", .counter,
-                "Requests not sent, since too much waited for the member already.",
+                "Requests not sent because the member's queue was full.",
                 samples { Double(PeerQueue.sum(readings, of: $0).refusedCount) }),
             .gauge(
-                "martlet_peer_connections_accepted", "Connections that other nodes have opened.",
+                "martlet_peer_connections_accepted", "Open inbound connections from other nodes.",
                 Double(readings.reduce(0) { $0 + $1.acceptedPeers })),
         ]
     }

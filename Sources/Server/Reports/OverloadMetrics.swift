@@ -17,8 +17,7 @@ struct OverloadMetrics {
         [
             Metric(
                 "martlet_overload_refusals_total", .counter,
-                "Requests refused, by cause: the loop or the disk was too far behind, too many "
-                    + "requests were under way, or waited for another loop.",
+                "Requests rejected by load shedding, by cause.",
                 total.overloadRefusals.map { MetricSample(Double($0.count), ["cause": $0.cause]) })
         ]
     }
@@ -27,15 +26,15 @@ struct OverloadMetrics {
         [
             Metric(
                 "martlet_shard_behind", .gauge,
-                "1 while the shard refuses new commands, since its loop or the disk is behind.",
+                "1 while the shard sheds load because its event loop or the disk lags, else 0.",
                 perShard { $0.isLoopBehind || $0.isDiskBehind ? 1 : 0 }),
             Metric(
                 "martlet_write_bytes_in_flight", .gauge,
-                "Bytes of the writes that some replica has not answered.",
+                "Size of the writes that some replica has not acknowledged.",
                 perShard { Double($0.figures.writeBytes) }),
             Metric(
                 "martlet_background_share", .gauge,
-                "The part of full speed that background work is held to, from 0 to 1.",
+                "Current rate of background work as a fraction of its maximum.",
                 perShard(\.pacerShare)),
         ]
     }

@@ -30,69 +30,68 @@ struct StorageMetrics {
         return numbers + [
             .total(
                 "martlet_storage_background_errors_total",
-                "Flushes and compactions that have failed.", statistics.backgroundErrors),
+                "Memtable flushes and compactions that failed.", statistics.backgroundErrors),
             .total(
                 "martlet_storage_damaged_compactions_total",
-                "Compactions given up since they met damaged data.",
+                "Compactions abandoned because of corruption.",
                 statistics.damagedCompactions),
             .gauge(
                 "martlet_storage_damaged",
-                "1 while the disk is known to give damaged data, else 0.",
+                "1 while this node has known corruption on disk, else 0.",
                 services.reachability.current.damageNs == nil ? 0 : 1),
             .gauge(
                 "martlet_partition_gaps",
-                "Partitions that are not served here until compared with their other replicas.",
+                "Unverified partitions, not served until compared with their other replicas.",
                 Double(services.gaps.load(ordering: .relaxed))),
             .total(
                 "martlet_space_reclaims_total",
-                "Key ranges that were compacted to give back the space of obsolete records.",
+                "Key ranges compacted to reclaim the space of obsolete records.",
                 services.reclaims.load(ordering: .relaxed)),
             .gauge(
                 "martlet_storage_writes_stopped",
-                "1 while writes wait for flushes or compactions, else 0.",
+                "1 while RocksDB stalls writes for a flush or compaction, else 0.",
                 statistics.isWriteStopped ? 1 : 0),
             .gauge(
-                "martlet_disk_free_bytes", "Free space of the file system of 'data-dir'.",
+                "martlet_disk_free_bytes", "Free space on the file system of 'data-dir'.",
                 Double(statistics.freeBytes)),
             .gauge(
                 "martlet_disk_state",
-                "0 with ample space; 1 when it is low, and new values are refused; 2 when it is "
-                    + "exhausted, and nothing is written.",
+                "Disk space: 0 ample; 1 low, new values are rejected; 2 full, nothing is written.",
                 Double(services.storage.spaceState.rawValue)),
         ]
     }
 
     private static var gauges: [(String, KeyPath<StorageStatistics, UInt64>, String)] {
         [
-            ("memtable_bytes", \.memtableBytes, "Writes that no table file holds yet."),
-            ("block_cache_bytes", \.blockCacheBytes, "Blocks of table files held in memory."),
+            ("memtable_bytes", \.memtableBytes, "Size of the RocksDB memtables."),
+            ("block_cache_bytes", \.blockCacheBytes, "Size of the RocksDB block cache."),
             (
                 "block_cache_pinned_bytes", \.blockCachePinnedBytes,
-                "Blocks that cannot be dropped now."
+                "Size of the pinned blocks in the block cache."
             ),
             (
                 "table_reader_bytes", \.tableReadersBytes,
-                "Memory of open table files outside the block cache."
+                "Memory of open SST files outside the block cache."
             ),
             (
                 "live_data_bytes", \.liveDataBytes,
-                "What the data would take on disk if it were compacted now, about."
+                "Estimated size of the data on disk after a full compaction."
             ),
-            ("table_file_bytes", \.tableFilesBytes, "What table files take on disk."),
+            ("table_file_bytes", \.tableFilesBytes, "Total size of the SST files."),
             (
                 "pending_compaction_bytes", \.pendingCompactionBytes,
-                "What compaction has to rewrite to catch up, about."
+                "Estimated bytes that compaction must rewrite to catch up."
             ),
-            ("running_flushes", \.runningFlushes, "Memtables being written to table files."),
-            ("running_compactions", \.runningCompactions, "Compactions that are running."),
+            ("running_flushes", \.runningFlushes, "Memtable flushes in progress."),
+            ("running_compactions", \.runningCompactions, "Compactions in progress."),
             (
                 "immutable_memtables", \.immutableMemtables,
-                "Full memtables that wait for their flush."
+                "Full memtables waiting to be flushed."
             ),
-            ("level0_files", \.level0Files, "Table files that are not sorted into levels yet."),
+            ("level0_files", \.level0Files, "SST files in level 0."),
             (
                 "delayed_write_bytes_per_second", \.delayedWriteRate,
-                "What writes are held to until compaction has caught up; 0 when they are not."
+                "Rate to which RocksDB limits writes until compaction catches up; 0 if unlimited."
             ),
         ]
     }

@@ -4,38 +4,39 @@ internal import MartletPlatform
 extension Command {
     static let autoscale = Command(
         name: "autoscale", synopsis: "autoscale THRESHOLD ...",
-        summary: "Have nodes come and go with the load.",
+        summary: "Add and remove nodes as load changes.",
         details: """
-            Runs beside the cluster until it is ended, reads the figures of all members now and
-            then, and has one more come, or one go, by thresholds. Run one for a cluster.
+            Runs until it is stopped, samples the metrics of all members, and adds or removes one
+            node at a time by thresholds. Run one instance per cluster.
 
-              --nodes MIN-MAX        how many members there may be
-              --command PROGRAM      starts nodes, and cleans up after them: see below
-              --cpu PERCENT          of the CPUs available to them that all members use
-              --disk PERCENT         of the room for data that is taken, where it is scarcest
-              --p99 MS               within which 99 of 100 commands are answered
-              --keys COUNT           that a member holds, replicas included, on average
-              --requests COUNT       a second that a member serves, as a replica too, on average
-              --weigh                weights follow how busy processors are, and how full disks
-              --period SECONDS       between two readings: 30
-              --rest SECONDS         without a change after the last one, or a node's start: 300
-              --patience SECONDS     for PROGRAM, and for a new node to join: 600
-              --dry-run              say what would be done, and do nothing
-              --once                 end when there is nothing to do, for cron and scripts
+              --nodes MIN-MAX        allowed number of members
+              --command PROGRAM      starts nodes and cleans up after them: see below
+              --cpu PERCENT          CPU use of all members, of the CPUs available to them
+              --disk PERCENT         disk use of the fullest member
+              --p99 MS               99th percentile of command latency over all members
+              --keys COUNT           mean keys per member, including replicas
+              --requests COUNT       mean requests per second per member, including replica requests
+              --weigh                adjust weights to CPU and disk use
+              --period SECONDS       sampling interval: 30
+              --rest SECONDS         cooldown after a change or a node's start: 300
+              --patience SECONDS     timeout for PROGRAM, and for a new node to join: 600
+              --dry-run              print decisions without acting on them
+              --once                 exit when there is nothing to do, for cron and scripts
 
-            A node is added when a threshold is passed in 3 readings in a row, or where there are
-            fewer than MIN. One leaves when in 10 readings in a row all figures would have stayed
-            below three quarters of their thresholds without it (p99: half), and keys keep their n
-            replicas. Nothing changes while partitions move, a member is away, or nobody leads.
+            A node is added when a threshold is exceeded in 3 consecutive samples, or when there are
+            fewer than MIN. One is removed when, in 10 consecutive samples, every metric would have
+            stayed below three quarters of its threshold without it (p99: half), and keys keep their
+            n replicas. Nothing changes while partitions move, a member is unreachable, or there is
+            no leader.
 
             PROGRAM is called as
 
               PROGRAM add PEER...        start a node, with '--join' for each PEER, and return
-              PROGRAM remove PEER ID     the node with this peer address has left, and ends
+              PROGRAM remove PEER ID     the node with this peer address has left and is exiting
 
-            MARTLET_ZONE is the zone that has least when one is added. 'remove' is called for those,
-            too, who were told to go by 'martletctl leave'. What PROGRAM says goes to the standard
-            error. Each decision is a line with the figures behind it, with --json an object.
+            For 'add', MARTLET_ZONE names the smallest zone. 'remove' is also called for nodes
+            decommissioned with 'martletctl leave'. PROGRAM's output goes to standard error. Each
+            decision is printed as a line with its metrics, or with --json as an object.
             """,
         run: { invocation throws(Failure) in
             let plan = try AutoscaleWords(invocation).plan

@@ -3,25 +3,23 @@ internal import MartletPlatform
 extension Command {
     static let backup = Command(
         name: "backup", synopsis: "backup DIRECTORY ...",
-        summary: "Copy the data of all members, while they serve.",
+        summary: "Back up all members while they serve.",
         details: """
-            Each member writes what it holds to a folder of its own in DIRECTORY, an absolute path:
-            on its own machine, or on a disk that all machines share. All that was acknowledged
-            before is in it. Files that an earlier backup has are not copied again. Clients go on;
-            copying gives way to them. Each member then reads its backup, and fails if it would not
-            restore.
+            Each member writes its data to its own folder in DIRECTORY, an absolute path on its
+            machine or on shared storage. The backup includes every write acknowledged before it
+            began. Files in an earlier backup are not copied again, and copying is throttled in
+            favor of clients. Each member then verifies its part, and fails if it would not restore.
 
-              backup DIRECTORY             make one
+              backup DIRECTORY             make a backup
                 --keep COUNT               … and remove all but the newest complete ones
-              backup --list DIRECTORY      which there are
-              backup --check DIRECTORY     read all of the newest, as a restore would
-                --name NAME                … or an earlier one
-              backup --stop                end what is under way
+              backup --list DIRECTORY      list the backups
+              backup --check DIRECTORY     verify the newest, as a restore would
+                --name NAME                … or an older one
+              backup --stop                cancel the operation in progress
 
-            A new cluster begins with all of it where a node with an empty 'data-dir' is started
-            with '--restore DIRECTORY'; a single member comes back with '--restore
-            DIRECTORY/node-2'. An earlier backup than the last is DIRECTORY@NAME: none is taken in
-            place of a damaged one unless it is named.
+            To create a new cluster from a backup, start a node with an empty 'data-dir' and
+            '--restore DIRECTORY'. To restore one member, use '--restore DIRECTORY/node-2'.
+            DIRECTORY@NAME selects an older backup; a restore never falls back to one by itself.
             """,
         run: { invocation throws(Failure) in
             try BackupRun(try BackupWords(invocation), invocation).perform()

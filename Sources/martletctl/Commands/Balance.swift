@@ -4,15 +4,15 @@ internal import MartletPlatform
 extension Command {
     static let balance = Command(
         name: "balance", synopsis: "balance [--period SECONDS]",
-        summary: "Bytes and requests of each member, and better weights.",
+        summary: "Show each member's load and suggest weights.",
         details: """
-            Watches all members for some SECONDS, 10 unless told, and prints what each stores and
-            how many requests it serves, as a replica too. Suggests weights with which all would
-            have as many bytes for their room and as many requests for their processors; whichever
-            a member has more of counts. It changes nothing: 'martletctl weigh' does.
+            Samples all members for SECONDS (default 10) and prints the bytes that each stores and
+            the requests that it serves, including replica requests. Suggests weights that even out
+            disk use or requests per CPU, whichever is higher on each member. It changes nothing:
+            apply the weights with 'martletctl weigh'.
 
-            Ask under the usual load. No weight helps against one key that is asked for all the
-            time: that only goes to another member.
+            Run it under typical load. Weights do not help with a single hot key, which only moves
+            to another member.
             """,
         run: { invocation throws(Failure) in
             var words = try invocation.words(0...2)[...]

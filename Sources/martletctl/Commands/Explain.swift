@@ -4,18 +4,16 @@ internal import MartletPlatform
 extension Command {
     static let explain = Command(
         name: "explain", synopsis: "explain KEY",
-        summary: "Where a key lives, and what each replica has of it.",
+        summary: "Show a key's replicas and what each one stores.",
         details: """
-            Prints the key's slot, position and partition, its keyspace if it has one, and the
-            quorums of requests that ask for nothing else. Then for every replica: the state of its
-            copy, the number of concurrent values (siblings), the size of the one that GET shows,
-            its timestamp and deadline, and the causal context (actor:counter of all writes it has
-            seen) with its digest. Replicas with different contexts are about to be repaired.
-            'never seen' means that a replica has no trace of the key, 'deleted' that it keeps a
-            tombstone. Hints are what other nodes keep for a replica that was away, until it has
-            taken it.
+            Prints the key's slot, position, partition, keyspace and default quorums. Then, for each
+            replica: the state of its copy, the number of siblings, the size, timestamp and expiry
+            of the value that GET returns, and the causal context (actor:counter) with its digest.
+            Replicas with different contexts will be repaired. 'never seen' means that the replica
+            has no record of the key, 'deleted' that it has a tombstone. Hints are writes that other
+            nodes hold for a replica that was unreachable.
 
-            A key that begins with -- stands behind a lone --: martletctl explain -- --json
+            Put a lone -- before a key that begins with --: martletctl explain -- --json
             """,
         run: { invocation throws(Failure) in
             let key = try invocation.words(1...1)[0]

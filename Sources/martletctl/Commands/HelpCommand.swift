@@ -3,7 +3,7 @@ internal import MartletPlatform
 extension Command {
     static let help = Command(
         name: "help", synopsis: "help [COMMAND]",
-        summary: "This text, or how to use a command.",
+        summary: "Show this text, or the help of a command.",
         details: "Prints the list of commands, or how to use one of them.",
         run: { invocation throws(Failure) in
             guard let name = try invocation.words(0...1).first else { return Help.text }

@@ -4,13 +4,13 @@ internal import MartletPlatform
 extension Command {
     static let hints = Command(
         name: "hints", synopsis: "hints",
-        summary: "What this node keeps for members that could not be reached.",
+        summary: "Show the hints that this node holds for other members.",
         details: """
-            Prints for each member how many writes this node keeps for it, since when, and how fast
-            they are being handed over. The other members keep hints of their own: ask each with
-            --admin. 'waiting' means that the member is away, 'pausing' that it has refused some
-            and is asked again soon. Dirty partitions are those of which hints had to be dropped past
-            hint-bytes-max or hint-age-max: there the member stays behind until it is repaired.
+            Prints, for each member, the number and age of its hints and the delivery rate. Every
+            node holds its own hints: query the others with --admin. 'waiting' means that the member
+            is unreachable, 'pausing' that it refused some hints and delivery will be retried. Dirty
+            partitions lost hints to hint-bytes-max or hint-age-max, and are stale on that member
+            until anti-entropy repairs them.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)

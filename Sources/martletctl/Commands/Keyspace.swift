@@ -4,28 +4,27 @@ internal import MartletPlatform
 extension Command {
     static let keyspace = Command(
         name: "keyspace", synopsis: "keyspace list|set|unset",
-        summary: "Policies of keys by their prefixes.",
+        summary: "Set replication and quorums by key prefix.",
         details: """
             keyspace list                      Prints all keyspaces.
-            keyspace set PREFIX NAME=VALUE...  Makes a keyspace, or changes what is named of it.
+            keyspace set PREFIX NAME=VALUE...  Creates a keyspace, or changes the named values.
             keyspace unset PREFIX              Removes a keyspace. No key is deleted.
 
-            A keyspace says what requests on all keys with its prefix run under: r and w, how many
-            replicas must answer a read or store a write; pr and pw, how many of those must be
-            primaries; dw, how many must have a write on disk. A QUORUM is a number, ONE, QUORUM
-            (more than half), ALL, or DEFAULT: the settings of each node, which also decide where
-            nothing was ever said. The longest prefix that a key begins with decides alone. A
-            connection (CONSISTENCY) and a command (DGET, DPUT) may still ask for something else.
+            A keyspace sets the quorums of all keys with its prefix: r and w, the replicas that must
+            answer a read or store a write; pr and pw, how many of those must be primaries; dw, how
+            many must fsync a write. A value is a number, ONE, QUORUM (a majority), ALL, or DEFAULT
+            (the node's setting, which also applies to values never set). Only the longest matching
+            prefix applies. CONSISTENCY, DCALL, DGET and DPUT can still override it.
 
-            n is how many replicas its keys have: 1 to 9, or DEFAULT for the cluster's. Another n is a
-            plan like any other: keys are copied or dropped while clients go on, 'martletctl
-            transfers' shows how far that is, and 'abort' goes back. QUORUM and ALL follow.
+            n is the replication factor: 1 to 9, or DEFAULT for the cluster's. Changing it creates a
+            plan that copies or drops keys online; 'martletctl transfers' shows the progress, and
+            'abort' reverts it. QUORUM and ALL follow the current n.
 
               martletctl keyspace set cache: n=2 r=1 w=1
               martletctl keyspace set orders: n=5 w=QUORUM pr=QUORUM
 
-            A majority of the voters (see 'martletctl status') must be there for a change. All nodes
-            follow it within moments; one that cannot be reached does when it is back.
+            A change needs a majority of the voters (see 'martletctl status'). Reachable nodes apply
+            it at once, the others when they return.
             """,
         run: { invocation throws(Failure) in
             let words = invocation.words

@@ -4,11 +4,11 @@ internal import MartletPlatform
 extension Command {
     static let metrics = Command(
         name: "metrics", synopsis: "metrics [PATTERN]",
-        summary: "What the node measures.",
+        summary: "Show the node's metrics.",
         details: """
-            Prints the metrics whose names match, such as '*request*': counters and gauges with
-            their value, histograms with their count, mean, median and 99th percentile (estimated
-            from the buckets). The same is at /metrics for Prometheus.
+            Prints the metrics whose names match PATTERN, such as '*request*': the value of counters
+            and gauges, and the count, mean, median and 99th percentile of histograms (estimated
+            from the buckets). Prometheus reads the same metrics at /metrics.
             """,
         run: { invocation throws(Failure) in
             let pattern = try invocation.words(0...1).first ?? "*"

@@ -5,14 +5,14 @@ internal import MartletPlatform
 extension Command {
     static let placement = Command(
         name: "placement", synopsis: "placement NODE...",
-        summary: "Work out a placement without a cluster.",
+        summary: "Compute a placement without a cluster.",
         details: """
             placement [--n N] [--partitions Q] WEIGHT[@ZONE]... [--then WEIGHT[@ZONE]...]
 
             Places the partitions on nodes of the given weights and zones, as a cluster would, and
-            prints how even that is. Nodes are numbered from 1 in the order given. With --then the
-            placement changes to the nodes after it, which keep their numbers (weight 0 is a node
-            that leaves), and the moves are counted. Asks no server.
+            prints how even the result is. Nodes are numbered from 1 in the order given. With --then
+            it rebalances to the second list, in which nodes keep their numbers and weight 0 removes
+            a node, and counts the moves. It contacts no server.
 
               martletctl placement 100@a 100@b 100@c
               martletctl placement 100 100 100 --then 100 100 100 200

@@ -4,15 +4,15 @@ internal import MartletPlatform
 extension Command {
     static let plan = Command(
         name: "plan", synopsis: "plan",
-        summary: "What is to move, and what that costs.",
+        summary: "Show the rebalancing plan and its cost.",
         details: """
-            Members that join, leave, are removed, weighed or put into another zone make one plan,
-            which gets a new number with each change. With 'rebalance auto' it begins by itself
-            after a moment; with 'rebalance manual' it is staged until 'martletctl commit'.
+            Joins, decommissions, removals and changes of weight or zone form one plan, which gets a
+            new number with each change. With 'rebalance auto' it starts after a short delay; with
+            'rebalance manual' it stays staged until 'martletctl commit'.
 
-            Prints the changes, the vnodes left to copy beside the fewest that would do, and
-            the partitions whose replicas will be spread over the zones worse than they could be.
-            Bytes and times are estimates by what the asked node stores: ask one that holds data.
+            Prints the changes, the vnodes left to copy beside the minimum possible, and the
+            partitions whose replicas will span fewer zones than they could. Bytes and times are
+            estimated from the queried node's data, so query one that holds data.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
@@ -21,19 +21,19 @@ extension Command {
         isLast: { TransferText.isLast($0) })
 
     static let commit = order(
-        "commit", "Begin the plan that is staged.",
-        "Partitions begin to move: 'martletctl transfers --watch' shows how far they are.")
+        "commit", "Start the staged plan.",
+        "Partitions start to move; 'martletctl transfers --watch' shows the progress.")
 
     static let pause = order(
-        "pause", "Stop copying partitions for now.",
+        "pause", "Pause the running plan.",
         """
-        Nothing more is copied until 'martletctl resume'. Partitions that are on their way go on
-        being written to at both ends, and their tombstones stay.
+        Nothing more is copied until 'martletctl resume'. Partitions already in transit are still
+        written on both replicas, and their tombstones are not purged.
         """)
 
     static let resume = order(
-        "resume", "Go on with the plan that is paused.",
-        "Copying goes on where it was, and begins for the changes that have come meanwhile.")
+        "resume", "Resume the paused plan.",
+        "Copying continues where it stopped, and includes the changes made during the pause.")
 
     static let abort = order(
         "abort", "Take back the changes of the plan.",
@@ -49,8 +49,8 @@ extension Command {
             details: """
                 \(details)
 
-                With the number that 'martletctl plan' has shown, it is refused if somebody has
-                changed the plan since.
+                Given the number that 'martletctl plan' showed, the command fails if the plan has
+                changed since.
                 """,
             run: { invocation throws(Failure) in
                 let words = try invocation.words(0...1)

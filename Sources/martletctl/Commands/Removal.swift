@@ -4,18 +4,19 @@ internal import MartletPlatform
 extension Command {
     static let forget = Command(
         name: "forget", synopsis: "forget [--plan] NODE...",
-        summary: "Take out members that are lost for good.",
+        summary: "Remove members that are permanently lost.",
         details: """
-            Forgets members that are lost for good, named by their numbers or ids (see 'martletctl
-            status'): other members take their places, and copy what they have held from the other
-            replicas. Until that is done they are listed as lost; 'martletctl transfers' shows how
-            far it is. With --plan, only says what that would mean, and what is in the way.
+            Removes lost members, given by number or id (see 'martletctl status'). Other members
+            take over their partitions and copy the data from the remaining replicas. Until then
+            they are listed as lost; 'martletctl transfers' shows the progress. With --plan, only
+            prints the consequences and any obstacles.
 
-            Name all that are lost at once: partitions wait for others. It takes a majority of the
-            voters. Who is up is not forgotten: stop it first, or have it leave ('martletctl help
-            leave'). A node that was forgotten and comes back ends, and says why.
+            Name all lost members in one command, because partitions wait for any that you leave
+            out. It needs a majority of the voters. A running member cannot be forgotten: stop it
+            first, or decommission it ('martletctl help leave'). A forgotten node that returns logs
+            the reason and exits.
 
-            Where a majority of the voters is lost, see 'martletctl help recover'.
+            If a majority of the voters is lost, see 'martletctl help recover'.
             """,
         run: { invocation throws(Failure) in
             try RemovalText.run("/v1/forget", "Forgotten", invocation)
@@ -27,20 +28,20 @@ extension Command {
 
     static let recover = Command(
         name: "recover", synopsis: "recover [--plan] NODE...",
-        summary: "Go on after the loss of most voters.",
+        summary: "Continue after losing a majority of the voters.",
         details: """
-            Goes on without members that are lost for good, where a majority of the voters is lost
-            with them: until then nobody can decide about anything. With --plan, only says what
-            that would mean, and what is in the way.
+            Restarts Raft without permanently lost members, when they include a majority of the
+            voters and the topology therefore cannot change. With --plan, only prints the
+            consequences and any obstacles.
 
-            Name all that are lost; everybody else must be up and answer. Make sure that the lost
-            stay off, or cannot reach anybody: nothing else keeps them from going on as a cluster
-            of their own among themselves. One that meets a survivor ends, and says why. What only
-            they have agreed on, or acknowledged, is lost. If any of them can be brought back with
-            its data, do that instead until a majority is there.
+            Name all lost members; every other member must be up. Make sure that the lost nodes stay
+            off or isolated: nothing else stops them from continuing as a separate cluster. One that
+            meets a survivor logs the reason and exits. Topology changes and writes that only they
+            stored are lost. If you can bring back enough of them with their data to form a
+            majority, do that instead.
 
-            The lost stay listed for the partitions that they hold, and are marked as lost. Have
-            others take their places by 'martletctl forget' afterwards.
+            The lost members stay listed as replicas, marked as lost. Afterwards, run 'martletctl
+            forget' to reassign their partitions.
             """,
         run: { invocation throws(Failure) in
             try RemovalText.run("/v1/recover", "Recovered without", invocation)

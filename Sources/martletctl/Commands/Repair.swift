@@ -4,23 +4,22 @@ internal import MartletPlatform
 extension Command {
     static let repair = Command(
         name: "repair", synopsis: "repair [now [NODE]] ...",
-        summary: "How far replicas are known to hold the same, and what they were sent.",
+        summary: "Show or trigger anti-entropy repair.",
         details: """
-            Replicas compare what they hold by themselves, every 'anti-entropy-period', and send one
-            another what was missed.
+            Replicas compare their Merkle trees every 'anti-entropy-period' and exchange the keys
+            that differ.
 
-              repair                      for each other member how many partitions it shares with
-                                          this node, how many were found to be the same since the
-                                          start, and what holds the others back
-              repair --partitions         each partition, too, beginning with those that were not
-                                          found to be the same for longest
-              repair now [NODE]           compare at once, with one member or with all
+              repair                      for each other member: the partitions it shares with
+                                          this node, how many were found equal since startup,
+                                          and what blocks the rest
+              repair --partitions         also each partition, least recently verified first
+              repair now [NODE]           compare now, with one member or with all
                 --partition P[-LAST]      … only these partitions, before all others
-                --slots FIRST[-LAST]      … only those of these slots
-                --key KEY                 … only that of a key
+                --slots FIRST[-LAST]      … only the partitions of these slots
+                --key KEY                 … only the partition of this key
 
-            'The same' is as of the beginning of a comparison: what was written until then is at
-            both. Each node knows what it has compared and sent itself: ask the others with --admin.
+            Equal means that both replicas have everything written before the comparison began. Each
+            node reports only its own comparisons: query the others with --admin.
             """,
         run: { invocation throws(Failure) in
             guard invocation.words.first == "now" else {

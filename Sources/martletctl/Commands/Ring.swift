@@ -4,11 +4,11 @@ internal import MartletPlatform
 extension Command {
     static let ring = Command(
         name: "ring", synopsis: "ring [--table]",
-        summary: "How the partitions are placed on the nodes.",
+        summary: "Show the placement of partitions on nodes.",
         details: """
-            Prints each node's vnodes (the partitions that it replicates) and first places (those in
-            which it is the first replica), beside what its weight asks for. With --table also the
-            replicas of every partition, the first place first.
+            Prints each node's vnodes (the partitions that it replicates) and the partitions of
+            which it is the first replica, beside the targets for its weight. With --table, also
+            lists the replicas of every partition in preference order.
             """,
         run: { invocation throws(Failure) in
             let words = try invocation.words(0...1)

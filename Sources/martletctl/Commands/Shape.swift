@@ -5,26 +5,26 @@ extension Command {
     static let partitions = shape(
         "partitions", "Q", field: "partitions", "Double the number of partitions.",
         """
-        Splits each partition into equal parts, so that there are Q: twice as many, or any greater
-        power of two up to 16384. More partitions share the data out more evenly among many members,
-        and move in smaller steps. Clients go on reading and writing, and nothing is copied for it;
-        a few parts may be planned to move afterwards, where that is nearer to the members' weights.
+        Splits each partition into equal parts, so that there are Q: any greater power of two up to
+        16384. More partitions spread the data more evenly over many members, and move in smaller
+        steps. The split copies nothing and clients are served throughout; afterwards a plan may
+        move a few partitions to match the members' weights more closely.
 
-        It takes effect at once, also during a plan and with 'rebalance manual', and cannot be taken
-        back: partitions are never merged. The setting 'partitions' is for new clusters only.
+        It takes effect at once, even during a plan or with 'rebalance manual', and cannot be
+        undone. The setting 'partitions' applies only to new clusters.
         """)
 
     static let replicas = shape(
-        "replicas", "N", field: "n", "Give keys more or fewer replicas.",
+        "replicas", "N", field: "n", "Change the replication factor.",
         """
-        Plans that each key is held by N members, 1 to 9, unless its keyspace has an n of its own
-        ('martletctl help keyspace'). Clients go on reading and writing.
-        It returns once that is planned: 'martletctl transfers --watch' shows how far it is, and
-        'martletctl abort' takes it back.
+        Sets the replication factor to N, from 1 to 9, for all keys whose keyspace has no n of its
+        own ('martletctl help keyspace'). Clients are served throughout. The command returns once
+        the change is planned; 'martletctl transfers --watch' shows the progress, and 'martletctl
+        abort' reverts it.
 
-        QUORUM and ALL follow, partition by partition. Where r and w are set as numbers, in
-        settings or keyspaces, raise them before, so that they add up to more than N. The setting
-        'n' changes no running cluster, but bounds a node's own 'r' and 'w': set it to N, too.
+        QUORUM and ALL follow, partition by partition. If r and w are set as numbers, in settings or
+        keyspaces, raise them first, so that their sum exceeds N. The setting 'n' does not change a
+        running cluster, but it limits a node's own 'r' and 'w': set it to N as well.
         """)
 
     private static func shape(

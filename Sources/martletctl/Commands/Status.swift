@@ -4,12 +4,12 @@ internal import MartletPlatform
 extension Command {
     static let status = Command(
         name: "status", synopsis: "status",
-        summary: "The node, its cluster and the members.",
+        summary: "Show the node, the cluster and its members.",
         details: """
-            Prints the cluster as the asked node sees it. 'share' is a member's part of the data,
-            'first' the partitions that it is the first replica of, 'state' whether the asked node
-            (marked by *) can reach it now. Then whom each member sees, if somebody misses somebody:
-            + alive, ? suspected, - dead; a member without a line did not answer.
+            Prints the cluster as the queried node (marked *) sees it. 'share' is a member's part of
+            the data, 'first' the partitions of which it is the first replica, and 'state' whether
+            it is reachable. If any member cannot see another, a matrix follows: + alive, ? suspect,
+            - dead. A member without a row did not answer.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)

@@ -4,21 +4,20 @@ internal import MartletPlatform
 extension Command {
     static let transfers = Command(
         name: "transfers", synopsis: "transfers",
-        summary: "Partitions on their way to other members.",
+        summary: "Show the progress of rebalancing.",
         details: """
-            Prints for each member how many vnodes (partitions that it replicates) it has now, how
-            many it is to have, and how many it has yet to get and to give up. Then the partitions
-            that are on their way at this moment, and what holds them back; the others wait for
-            their turn. A partition is first
+            Prints, for each member, its current and target number of vnodes (partitions that it
+            replicates) and how many it has yet to receive and release. Then lists the partitions
+            being moved and what each waits for; the others are queued. The stages are
 
-              copied        the new one gets what a replica has, in bulk
-              announced     all members learn of it; writes go to both nodes from then on
-              filled        the new one gets what it has missed, from all other replicas
-              handed over   reads go to the new one; when they do everywhere, the old one drops it
-              withdrawn     instead of that, where the plan has changed: the new one drops it
-              dropping      where a node gives up only some keyspaces: it deletes their keys
+              copied        the new replica receives the data in bulk
+              announced     all members learn of the move; writes go to both replicas
+              filled        the new replica catches up by anti-entropy with all others
+              handed over   reads go to the new replica; then the old one drops its copy
+              withdrawn     instead of that, if the plan changed: the new one drops its copy
+              dropping      a node that gives up only some keyspaces deletes their keys
 
-            No command fails for that. With --watch it is shown until nothing moves any more.
+            Clients are served throughout. With --watch, it repeats until nothing is moving.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
@@ -28,14 +27,14 @@ extension Command {
 
     static let leave = Command(
         name: "leave", synopsis: "leave NODE...",
-        summary: "Have members give up what they hold, and go.",
+        summary: "Decommission nodes: move their data, then remove them.",
         details: """
-            Members, named by their numbers or ids (see 'martletctl status'), give up all partitions
-            to others and leave the cluster then: their processes end by themselves. Clients go on
-            reading and writing. It returns once that is planned: 'martletctl transfers --watch'
-            shows how far it is. What a member has a part in waits while that is away.
+            The members, given by number or id (see 'martletctl status'), move all their partitions
+            to others, leave the cluster and exit. Clients are served throughout. The command
+            returns once the change is planned; 'martletctl transfers --watch' shows the progress.
+            Moves that involve an unreachable member wait for it.
 
-            For members that are lost see 'martletctl help forget'.
+            For lost members see 'martletctl help forget'.
             """,
         run: { invocation throws(Failure) in
             let nodes = invocation.words
@@ -49,13 +48,13 @@ extension Command {
 
     static let weigh = Command(
         name: "weigh", synopsis: "weigh NODE WEIGHT",
-        summary: "Have a member hold more or less than others.",
+        summary: "Change a member's share of the data.",
         details: """
-            Gives a member, named by its number or id, another weight: one of 200 holds twice what
-            one of 100 does. Partitions move while clients go on reading and writing. It returns
-            once that is planned: 'martletctl transfers --watch' shows how far it is.
+            Sets the weight of a member, given by number or id: 200 stores twice as much as 100.
+            Partitions move while clients are served. The command returns once the change is
+            planned; 'martletctl transfers --watch' shows the progress.
 
-            The setting 'weight' is what a node joins with, and changes nothing later.
+            The setting 'weight' applies only when a node joins.
             """,
         run: { invocation throws(Failure) in
             let words = try invocation.words(2...2)
@@ -69,12 +68,12 @@ extension Command {
 
     static let zone = Command(
         name: "zone", synopsis: "zone NODE ZONE",
-        summary: "Put a member into another failure domain.",
+        summary: "Move a member to another failure domain.",
         details: """
-            Gives a member, named by its number or id, another zone. Partitions move so that the
-            replicas of each are in different zones again. It returns once that is planned.
+            Sets the zone of a member, given by number or id. Partitions move so that the replicas
+            of each are in different zones again. The command returns once the change is planned.
 
-            The setting 'zone' is what a node joins with, and changes nothing later.
+            The setting 'zone' applies only when a node joins.
             """,
         run: { invocation throws(Failure) in
             let words = try invocation.words(2...2)
@@ -85,12 +84,12 @@ extension Command {
 
     static let replace = Command(
         name: "replace", synopsis: "replace DEAD NEW",
-        summary: "Have a member take the place of a lost one.",
+        summary: "Replace a lost member with a new one.",
         details: """
-            Start a new node with --join first; then name both by their numbers or ids. DEAD is
-            given up for good ('martletctl remove --plan DEAD' says what that costs), and NEW copies
-            what it held from the other replicas. Where both have the same weight and zone, and
-            nothing was moved to NEW before, nothing else moves. It returns once that is planned.
+            Start the new node with --join first, then name both by number or id. DEAD is removed
+            permanently ('martletctl remove --plan DEAD' shows the consequences), and NEW copies its
+            partitions from the other replicas. If both have the same weight and zone and NEW holds
+            no data yet, nothing else moves. The command returns once the change is planned.
             """,
         run: { invocation throws(Failure) in
             let words = try invocation.words(2...2)

@@ -5,7 +5,7 @@ internal import MartletPlatform
 extension Command {
     static let version = Command(
         name: "version", synopsis: "version",
-        summary: "The versions of martletctl and of the node.",
+        summary: "Show the versions of martletctl and of the node.",
         details: "Prints the version of this program, and of the node if it answers.",
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
