@@ -1,10 +1,10 @@
-import Foundation
 import MartletEssentials
 import Testing
 
 @testable import MartletClient
 
-/// The strategies side by side, in virtual time: the table of the article on choosing nodes.
+/// The balancing strategies in virtual time, against three servers that take 100, 200 and 500 µs
+/// per call. Together they can serve 17,000 calls a second.
 @Suite struct StrategyStudyTests {
     /// Serves one call after the other.
     private struct Server {
@@ -18,7 +18,13 @@ import Testing
     private static let calls = 10_000
     private static let callers = 16
 
-    private func row(_ strategy: Balancing) -> String {
+    private struct Result {
+        let callsPerSecond: Int
+        /// Each server's share of the calls, in percent.
+        let shares: [Int]
+    }
+
+    private func simulate(_ strategy: Balancing) -> Result {
         var servers = [(100, 2.0, "here"), (200, 1, "here"), (500, 2, "there")].map {
             Server(
                 serviceNs: UInt64($0 * 1000),
@@ -26,8 +32,8 @@ import Testing
         }
         var (balancer, random) = (Balancer(strategy, seed: 1), SeededRandom(seed: 2))
         var answers = Alarms<(server: Int, sentNs: UInt64)>()
-        var (nowNs, waits) = (UInt64(0), [UInt64]())
-        while waits.count < Self.calls {
+        var (nowNs, answered) = (UInt64(0), 0)
+        while answered < Self.calls {
             while answers.count < Self.callers {
                 // First places go by weight.
                 let first = [0, 0, 1, 2, 2][Int(random.next() % 5)]
@@ -46,25 +52,33 @@ import Testing
                 servers[index].load.outstanding -= 1
                 servers[index].calls += 1
                 servers[index].latency.measure(nowNs - sentNs, nowNs: nowNs)
-                waits.append(nowNs - sentNs)
+                answered += 1
             }
         }
-        let cells = [
-            "`\("\(strategy)".prefix { $0 != "(" })`", "\(waits.count * 1_000_000 / Int(nowNs))k",
-            String(format: "%.1f ms", Double(waits.sorted()[waits.count / 100 * 99]) / 1e6),
-            servers.map { "\(($0.calls * 100 + waits.count / 2) / waits.count)" }
-                .joined(separator: " : "),
-        ]
-        return "| \(cells.joined(separator: " | ")) |"
+        return Result(
+            callsPerSecond: answered * 1_000_000_000 / Int(nowNs),
+            shares: servers.map { ($0.calls * 100 + answered / 2) / answered })
     }
 
-    @Test(arguments: Balancing.all) func `the article says what comes out`(strategy: Balancing)
-        throws
-    {
-        let path = URL(filePath: #filePath).deletingLastPathComponent()
-            .appending(path: "../../Sources/MartletClient/MartletClient.docc/ChoosingNodes.md")
-        let row = row(strategy)
-        let isThere = try String(contentsOf: path, encoding: .utf8).contains(row)
-        #expect(isThere, "\(row)")
+    /// Thousands of calls a second, rounded down, and the shares.
+    private static let expected: [Substring: (rate: Int, shares: [Int])] = [
+        "powerOfTwoChoices": (16, [59, 29, 12]),
+        "leastOutstanding": (16, [59, 30, 12]),
+        "lowestLatency": (10, [99, 1, 0]),
+        "roundRobin": (6, [33, 33, 33]),
+        "random": (6, [35, 33, 32]),
+        "weighted": (5, [40, 20, 40]),
+        "dynamicWeights": (16, [61, 27, 12]),
+        "hash": (5, [40, 20, 40]),
+        "boundedHash": (17, [59, 29, 12]),
+        "zoneFirst": (14, [67, 33, 0]),
+    ]
+
+    @Test(arguments: Balancing.all)
+    func `each strategy divides the calls as expected`(strategy: Balancing) throws {
+        let expected = try #require(Self.expected["\(strategy)".prefix { $0 != "(" }])
+        let result = simulate(strategy)
+        #expect(result.callsPerSecond / 1000 == expected.rate)
+        #expect(result.shares == expected.shares)
     }
 }

@@ -1,7 +1,6 @@
 import Testing
 
-/// Who imports whom: the table of the architecture article, held against Package.swift and against
-/// the imports of every file.
+/// Who imports whom: `LayerTable`, checked against Package.swift and the imports of every file.
 @Suite struct LayerTests {
     private let table = LayerTable()
     private let manifest = Manifest()

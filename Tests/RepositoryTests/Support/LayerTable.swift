@@ -1,33 +1,22 @@
-/// The layers as the architecture article draws them: the one place that says who may import whom.
-///
-///     3  Engine                                  pure
-///     …
-///        edges: Platform   Storage
+/// The layers of the package: the one place that says which target may import which.
 struct LayerTable {
-    static let article = "Sources/Engine/Engine.docc/Architecture.md"
+    /// Lowest first. A target may import the targets listed before it.
+    let pure = [
+        "Essentials", "HashSlots", "Hashing", "Histories", "MartletBuild",
+        "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records",
+        "AntiEntropy", "Commands", "Consensus", "Membership", "Replication",
+        "Engine",
+    ]
+    /// The wrappers of C libraries. Only the shell imports them.
+    let edges = ["Platform", "Storage"]
+    /// Above the pure targets, lowest first.
+    private let shell = [
+        "Logging", "Settings", "Admin",
+        "Server", "Simulator", "MartletClient", "MartletClientFoundation",
+        "martlet", "martletctl", "martlet-bench", "martlet-dump", "martlet-sim",
+    ]
 
-    /// Targets that may be imported, lowest first. The edges stand last: only what is above the
-    /// pure layers imports them.
-    private(set) var order: [String] = []
-    private(set) var pure: [String] = []
-    private(set) var edges: [String] = []
-
-    init() {
-        var layers: [[String]] = []
-        for line in Repository.text(Self.article).split(separator: "\n") {
-            if let match = line.firstMatch(of: /^ {4}\d  ([A-Za-z -]+)$/) {
-                var names = match.1.split(separator: " ").map(String.init)
-                if names.last == "pure" {
-                    names.removeLast()
-                    pure.append(contentsOf: names)
-                }
-                layers.append(names)
-            } else if let match = line.firstMatch(of: /^ +edges: ([A-Za-z ]+)$/) {
-                edges = match.1.split(separator: " ").map(String.init)
-            }
-        }
-        order = layers.reversed().flatMap(\.self)
-    }
+    private var order: [String] { pure + shell }
 
     var targets: [String] { order + edges }
 

@@ -10,8 +10,9 @@ enum Repository {
     static let sources = swiftFiles(below: "Sources")
     /// The same, and the tests.
     static let allSwift = sources + swiftFiles(below: "Tests")
-    /// The text that people read: README and articles.
-    static let prose = ["README.md"] + paths(below: "Sources") { $0.hasSuffix(".md") }
+    /// The README, the manual and the client's DocC articles.
+    static let prose =
+        ["README.md"] + ["docs", "Sources"].flatMap { paths(below: $0) { $0.hasSuffix(".md") } }
 
     static func text(_ path: String) -> String {
         guard let data = FileManager.default.contents(atPath: root.appending(path: path).path())
