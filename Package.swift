@@ -1,8 +1,7 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-/// One set of strict settings for every target: see the architecture article for what each one
-/// buys.
+/// Strict settings for every target. docs/internals/architecture.md says what each one prevents.
 let portable: [SwiftSetting] = [
     .swiftLanguageMode(.v6),
     .strictMemorySafety(),

@@ -2,7 +2,7 @@ public import MartletCausality
 public import MartletEssentials
 
 // Objects that a client brings from another cluster, or says so: see "Imported keys" in
-// Causality.md of the engine.
+// docs/internals/replication.md.
 
 extension Object {
     /// Reads a record that may be made up; nil for one with more than is allowed, which is found

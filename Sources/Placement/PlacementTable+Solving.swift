@@ -24,7 +24,7 @@ extension PlacementTable {
     /// Deterministic: equal arguments give equal tables on every machine, and the order of
     /// `members` does not matter. That 1 to 3 can be met together, and by which flow, is told at
     /// `PlacementFlow`; the requirements are modelled on those of Riak's fourth claim algorithm
-    /// (riak_core, `docs/claim-version4.md`), which derived replicas from adjacency on the ring
+    /// (riak_core's `claim-version4.md`), which derived replicas from adjacency on the ring
     /// and could not always meet them.
     ///
     /// Members of weight 0 get nothing.

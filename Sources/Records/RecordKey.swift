@@ -10,7 +10,7 @@ public import MartletPlacement
 //     …    name of the cell (kind 1)
 //
 // Position first makes a slot, a partition at any Q, a tree segment and a transfer each one
-// contiguous range: see the article on the storage layout.
+// contiguous range: see docs/internals/formats.md.
 
 /// Names of records in the objects family.
 public enum RecordKey {

@@ -104,7 +104,7 @@ extension Setting {
             In each period the node pings one member. A member that answers neither directly nor
             through others becomes suspect, and reads ask it last. Unless it refutes the suspicion,
             it is declared dead after 12 periods, or after as few as 4 as other members confirm the
-            suspicion. Above ten members both times grow with log10 of their number. A stalled or
+            suspicion. Above eight members both times grow with log10 of their number. A stalled or
             partitioned node is therefore detected within seconds; a process that exits is detected
             at once, because its connections close. The cost is about two small messages per period
             at any cluster size. Lower values detect failures sooner, but suspect slow members more

@@ -150,7 +150,7 @@ extension Mail {
     }
 
     /// Where members are of whom nobody has written that anybody ever was there, an operator says:
-    /// by `join`, as Topology.md tells.
+    /// by `join`, as docs/internals/membership.md describes.
     func tellOfUnknownPlaces() {
         let members = cluster.nodes.filter { $0.isRunning && $0.disk.facts.topology != nil }
         let unknown = members.filter { node in

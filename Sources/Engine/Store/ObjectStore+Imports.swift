@@ -7,7 +7,7 @@ internal import MartletRESP
 internal import MartletRecords
 
 /// `DIMPORT`: values come in under the dots that they had elsewhere, where that is safe. See
-/// "Imported keys" in <doc:Causality>.
+/// "Imported keys" in docs/internals/replication.md.
 extension ObjectStore {
     /// The key is as the record has it, under the same dots.
     private static let kept = Reply.simple("KEPT")

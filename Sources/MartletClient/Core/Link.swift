@@ -45,7 +45,7 @@ struct Link: Sendable {
 
     /// So many calls under way keep any node busy; the rest can still go elsewhere.
     static let callsMax = 1024
-    /// A node stops reading while more than this is under way, see `client-memory` in Operations.
+    /// A node stops reading while more than this is under way, see docs/operations.md.
     static let sizeMax = 4 << 20
     /// Of one reply, with all that is in it: two of the largest values and what belongs to them.
     static let replySizeMax = 1 << 30
