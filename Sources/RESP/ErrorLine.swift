@@ -1,6 +1,6 @@
 /// An error of a node, and what it says about its command.
 ///
-/// The rules are those of the error table in docs/commands.md; a test looks up the words below
+/// The rules are those of the articles Guarantees and Operations; a test looks up the words below
 /// in the nodes' source.
 public struct ErrorLine: Sendable {
     /// The first word, such as `NOQUORUM`.

@@ -30,7 +30,7 @@ import Testing
     @Test(arguments: [
         "OVERLOADED 4 requests are under way on this shard",
         "NOQUORUM 1 of 2 replicas can be reached", "TRYAGAIN the cluster's topology is changing",
-        "DISKFULL the disk is nearly full: only reads and deletes are accepted",
+        "DISKFULL the disk is nearly full: reads and deletes go on, writes wait",
         "CLOCK this node's clock is off", "ERR value is not an integer or out of range",
     ])
     func `what was refused has no effect`(text: String) {

@@ -14,7 +14,7 @@ import Testing
         "NOQUORUM no primary of the key answered, and no hint tells of it",
         "OVERLOADED 65536 requests are under way on this shard",
         "CLOCK this node's clock is 3600 s ahead of the members': it does not coordinate",
-        "DISKFULL the disk is nearly full: only reads and deletes are accepted",
+        "DISKFULL the disk is nearly full: reads and deletes go on, writes wait",
         "TRYAGAIN members are changing; writes are held for a moment",
     ])
     func `a write that was refused may be sent again`(text: String) {
