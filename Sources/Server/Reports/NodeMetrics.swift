@@ -47,7 +47,7 @@ struct NodeMetrics {
                 "Always 1; the labels give the version and the commit.",
                 [MetricSample(1, ["version": Release.version, "commit": Build.commit])]),
             .gauge(
-                "martlet_ready", "1 if the node is ready to serve requests, else 0.",
+                "martlet_ready", "1 when the node serves requests, 0 when not.",
                 services.unreadiness == nil ? 1 : 0),
             .gauge(
                 "martlet_start_time_seconds", "Start time of the node, in Unix seconds.",
