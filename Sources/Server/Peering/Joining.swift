@@ -64,7 +64,8 @@ struct Joining {
     func ask(_ address: SocketAddress) throws(StartFailure) -> JoinClient.Outcome {
         let loop = try open()
         defer { loop.stop() }
-        return JoinClient.ask(address, to: wish, as: description, secret: secret, tls: tls, loop: loop)
+        return JoinClient.ask(
+            address, to: wish, as: description, secret: secret, tls: tls, loop: loop)
     }
 
     /// Asks each seed once; nil if none sends a topology.
