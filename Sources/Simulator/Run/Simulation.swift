@@ -54,7 +54,7 @@ final class Simulation {
     private static let listeningMs: UInt64 = 2100
     private static let lullMs = 3000
     private static let lullSteps = 50
-    private static let abortDrillOneIn = 1
+    private static let abortDrillOneIn = 4
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)

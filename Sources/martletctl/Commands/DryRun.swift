@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletPlatform
 
 extension CommandInvocation {
     /// The arguments without `--plan`.
