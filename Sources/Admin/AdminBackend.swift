@@ -41,6 +41,8 @@ public protocol AdminBackend: Sendable {
     func replicate(_ n: Int) throws(AdminError) -> TransferReport
     /// As `transfers`, with how good the goal is: that takes longer.
     func plan() throws(AdminError) -> TransferReport
+    /// As `plan`, as if the change had been made.
+    func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport
     /// - Parameter plan: its number; nil for the one that this node knows.
     func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport
     /// What the node does with its backups.

@@ -27,7 +27,7 @@ public import MartletSettings
 ///     POST /v1/replace    `{"node": 3, "by": 4}`: a member takes the place of one that is lost
 ///     POST /v1/partitions `{"partitions": 512}` splits partitions until they are so many
 ///     POST /v1/replicas   `{"n": 5}` sets the cluster's number of replicas
-///     GET  /v1/plan       `TransferReport`, with all of `PlanReport`
+///     GET  /v1/plan       `TransferReport`, with all of `PlanReport`; with parameters a `DryRun`
 ///     POST /v1/commit     begins the plan; with `{"plan": 17}` only if it has that number
 ///     POST /v1/pause, /v1/resume, /v1/abort   likewise
 ///     GET  /v1/forget     `RemovalReport`: what it would mean to forget `?nodes=3,4`
@@ -144,7 +144,9 @@ public struct AdminRouter: Sendable {
         case "/v1/weigh": return try answerWeigh(request)
         case "/v1/zone": return try answerZone(request)
         case "/v1/replace": return try answerReplace(request)
-        case "/v1/plan": return .json(try backend.plan().json)
+        case "/v1/plan":
+            guard let dryRun = try DryRun(request) else { return .json(try backend.plan().json) }
+            return .json(try backend.preview(dryRun).json)
         case "/v1/commit": return try answerOrder(.commit, request)
         case "/v1/pause": return try answerOrder(.pause, request)
         case "/v1/resume": return try answerOrder(.resume, request)

@@ -120,6 +120,7 @@ public struct StatusReport: Sendable {
     public var isMoving: Bool
     /// The state of the plan by which they do: see `PlanReport`.
     public var plan: String?
+    public var waits: [WaitReport] = []
     public var shards: Int
     public var connectedClients: Int
     /// An estimate: keys of the partitions that this node holds, replicas of others' included.
@@ -183,7 +184,7 @@ public struct StatusReport: Sendable {
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
     ///                   "vnodes_wanted", "first_places", "share", "joining"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
-    ///      "load": …}
+    ///      "waits": [`WaitReport`], "load": …}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -245,6 +246,7 @@ public struct StatusReport: Sendable {
                     ]
                 }),
             "views": .array(views.map(\.json)),
+            "waits": .array(waits.map(\.json)),
             "load": load.json,
         ]
     }

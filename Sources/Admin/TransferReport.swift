@@ -42,6 +42,10 @@ public struct TransferReport: Sendable {
     /// By number. Others wait for their turn.
     public var underWay: [Partition]
     public var plan: PlanReport?
+    public var waits: [WaitReport] = []
+    /// Whether it shows a change that was not made, and why that would be refused.
+    public var isDryRun = false
+    public var refusal: String?
 
     /// Scripted against: names may be added, never changed.
     ///
@@ -49,7 +53,7 @@ public struct TransferReport: Sendable {
     ///      "nodes": [{"number", "client_address", "leaving", "vnodes", "vnodes_wanted",
     ///                 "vnodes_to_get", "vnodes_to_give", "reachable"}],
     ///      "under_way": [{"partition", "from", "to", "stage", "waits_for": [node]}],
-    ///      "plan": `PlanReport`, or null}
+    ///      "plan": `PlanReport`, or null, "waits": [`WaitReport`], "dry_run", "refusal"}
     ///
     /// `left` counts the vnodes that some node has yet to get. `from` is null where a partition
     /// gets one more replica, `to` where it gets one less. `stage` is `seeding`, `announced`,
@@ -62,6 +66,9 @@ public struct TransferReport: Sendable {
             "nodes": .array(nodes.map(\.json)),
             "under_way": .array(underWay.map(\.json)),
             "plan": plan?.json ?? .null,
+            "waits": .array(waits.map(\.json)),
+            "dry_run": .bool(isDryRun),
+            "refusal": refusal.map(JSON.string) ?? .null,
         ]
     }
 }

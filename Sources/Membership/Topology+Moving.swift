@@ -68,21 +68,27 @@ extension Topology {
     /// none can.
     ///
     /// - Parameter progress: what members have told last.
-    public func movingOn(_ progress: (NodeNumber) -> MoveProgress?) -> Topology? {
+    public func movingOn(
+        despite silence: Silence = Silence(), _ progress: (NodeNumber) -> MoveProgress?
+    ) -> Topology? {
         guard isMoving else { return nil }
         var next = self
         next.epoch += 1
         var rows: [(PartitionID, [NodeNumber])] = []
         if let counts = tiers.next {
-            next.goOnResizing(to: counts, progress)
+            next.goOnResizing(to: counts, progress, silence)
         } else {
-            next.transfers = transfers.compactMap { next.goOn($0, progress, &rows) }
+            let isGrowing = isStillGrowing(progress)
+            next.transfers = transfers.compactMap {
+                isGrowing && staysRevocable($0, silence)
+                    ? $0 : next.goOn($0, progress, silence, &rows)
+            }
         }
         if !rows.isEmpty { next.placement = placement.replacing(rows) }
         if plan?.state ?? .running == .running, next.tiers.next == nil {
             next.settleCounts()
-            next.beginTransfers()
-            next.finishPlan()
+            next.beginTransfers(silence)
+            next.finishPlan(silence)
             // What others have missed, and only this one tells them, goes first.
             next.removeDeparted { progress($0.number).map { !$0.keepsHints } ?? false }
         }
@@ -97,7 +103,7 @@ extension Topology {
     ///
     /// - Parameter rows: gets the partition's replicas where they are others from now on.
     private func goOn(
-        _ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?,
+        _ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?, _ silence: Silence,
         _ rows: inout [(PartitionID, [NodeNumber])]
     ) -> Transfer? {
         let partition = transfer.partition
@@ -114,17 +120,22 @@ extension Topology {
             return nil
         }
         if transfer.stage == .seeding, isUnwanted(transfer) { return nil }
+        if isAbandoned(transfer, silence) {
+            let silent = silentParties(to: transfer, progress, silence)
+            guard isSettled(transfer, progress, excusing: silent) else { return transfer }
+            return withdraw(transfer, silence, &rows)
+        }
         guard isSettled(transfer, progress) else { return transfer }
         var next = transfer
         next.since = epoch
         switch transfer.stage {
-        case .announced where isUnwanted(transfer), .filling where isUnwanted(transfer):
-            next.stage = .withdrawn
         case .withdrawn: return transfer.dropping(since: epoch)
         case .dropping: return isVerified(transfer, progress) ? nil : transfer
         case _ where transfer.isCopying && plan?.state == .paused: return transfer
         case .seeding:
-            guard isVerified(transfer, progress) else { return transfer }
+            guard isVerified(transfer, progress), !hasAbsentParty(transfer, silence) else {
+                return transfer
+            }
             next.stage = .announced
         case .announced: next.stage = .filling
         case .filling:
@@ -145,11 +156,20 @@ extension Topology {
     }
 
     /// Whether all who have a part in it go by its stage, and have nothing under way from before.
-    func isSettled(_ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?) -> Bool {
-        parties(to: transfer).allSatisfy { node in
-            standing(of: node) != .member
-                || progress(node).map { $0.settledEpoch >= transfer.since } ?? false
+    func isSettled(
+        _ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?,
+        excusing excused: [NodeNumber] = []
+    ) -> Bool {
+        parties(to: transfer).allSatisfy {
+            excused.contains($0) || hasSettled($0, transfer, progress)
         }
+    }
+
+    func hasSettled(
+        _ node: NodeNumber, _ transfer: Transfer, _ progress: (NodeNumber) -> MoveProgress?
+    ) -> Bool {
+        standing(of: node) != .member
+            || progress(node).map { $0.settledEpoch >= transfer.since } ?? false
     }
 
     /// Whether its verifier has done what the stage asks. One that is lost for good never will.
@@ -185,10 +205,11 @@ extension Topology {
     }
 
     /// Those first that have lost a replica for good.
-    private mutating func beginTransfers() {
+    private mutating func beginTransfers(_ silence: Silence) {
         guard let goal else { return }
         var counts: [NodeNumber: Int] = [:]
-        for node in transfers.flatMap({ [$0.newcomer, $0.leaver] }).compactMap(\.self) {
+        let busy = transfers.filter { !$0.hasAddedReplica }
+        for node in busy.flatMap({ [$0.newcomer, $0.leaver] }).compactMap(\.self) {
             counts[node, default: 0] += 1
         }
         var isUnderWay = [Bool](repeating: false, count: partitioning.count)
@@ -211,6 +232,8 @@ extension Topology {
             guard self.row(after: transfer).contains(where: { standing(of: $0) == .member }) else {
                 continue
             }
+            // It could not finish, and writes would need two quorums for as long as it waits.
+            if transfer.isJoint, hasAbsentParty(transfer, silence) { continue }
             let both = [transfer.newcomer, transfer.leaver].compactMap(\.self)
             guard both.allSatisfy({ counts[$0, default: 0] < Self.transfersPerNodeMax }) else {
                 continue
@@ -230,10 +253,13 @@ extension Topology {
     }
 
     /// Then keys get as many of them as they are to have; after that all is in its place.
-    private mutating func finishPlan() {
+    private mutating func finishPlan(_ silence: Silence) {
         guard isAtGoal, let goal else { return }
         placement = goal
-        guard tiers.counts == wantedCounts else { return beginResizing() }
+        guard tiers.counts == wantedCounts else {
+            if !hasAbsentReplica(silence) { beginResizing() }
+            return
+        }
         self.goal = nil
         plan = nil
     }

@@ -71,7 +71,8 @@ extension Topology {
         case (.resume, .staged): throw .planStaged
         case (.commit, _), (.resume, _): plan?.state = .running
         case (.pause, _): plan?.state = .paused
-        case (.abort, _): if !current.isAborted { try goBack(from: current) }
+        case (.abort, _) where current.isAborted: plan?.state = .running
+        case (.abort, _): try goBack(from: current)
         }
     }
 

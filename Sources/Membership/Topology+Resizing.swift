@@ -53,19 +53,27 @@ extension Topology {
     }
 
     /// The next stages of all partitions, while keys are on their way to `next`.
-    mutating func goOnResizing(to next: ReplicaCounts, _ progress: (NodeNumber) -> MoveProgress?) {
-        let isOff = transfers.contains { $0.stage == .withdrawn } || mustWithdraw(from: next)
+    mutating func goOnResizing(
+        to next: ReplicaCounts, _ progress: (NodeNumber) -> MoveProgress?, _ silence: Silence
+    ) {
+        let isOff =
+            transfers.contains { $0.stage == .withdrawn } || mustWithdraw(from: next)
+            || plan?.isAborted == true && hasAbsentReplica(silence)
         let last: Transfer.Stage = isOff ? .withdrawn : .serving
-        guard transfers.contains(where: { $0.stage != last || !isSettled($0, progress) }) else {
+        let areSettled = transfers.map {
+            isSettled($0, progress, excusing: isOff ? silentParties(to: $0, progress, silence) : [])
+        }
+        guard areSettled.contains(false) || transfers.contains(where: { $0.stage != last }) else {
             tiers = Tiers(counts: isOff ? tiers.counts : next)
             return transfers = transfers.compactMap { $0.dropping(since: epoch) }
         }
-        transfers = transfers.map { transfer in
-            guard transfer.stage != last, isSettled(transfer, progress) else { return transfer }
+        transfers = zip(transfers, areSettled).map { transfer, isSettled in
+            guard transfer.stage != last, isSettled else { return transfer }
             var next = transfer
             next.since = epoch
             if isOff {
-                next.stage = .withdrawn
+                // Two stages read the former replicas, so that the fence excludes `serving`.
+                next.stage = transfer.stage == .serving ? .announced : .withdrawn
             } else if plan?.state == .paused {
                 return transfer
             } else if transfer.stage == .announced {
@@ -76,6 +84,10 @@ extension Topology {
             }
             return next
         }
+    }
+
+    func hasAbsentReplica(_ silence: Silence) -> Bool {
+        !silence.absent.isEmpty && placement.members.contains { isAbsent($0, silence) }
     }
 
     /// Whether the plan has changed and would have to undo it, or a member is lost: that is mended

@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletPlacement
 
 /// Decides about changes of the topology, one after the other, on the node that leads the log of
 /// the members, for as long as it leads.
@@ -56,7 +57,12 @@ public struct TopologyAuthority: Sendable {
     /// How long a plan waits for more changes before it begins; nil: until an admin commits it.
     public var settleNs: UInt64? = 0
     /// Members that have not been heard of late. Plans are made without their word.
-    public var absent: Set<NodeNumber> = []
+    public var absent: Set<NodeNumber> = [] {
+        didSet { if absent != oldValue { mayMoveOn = true } }
+    }
+    /// The quorums of keys whose keyspace sets none. No change may take them away.
+    public var quorums = Quorums()
+    private var overdue = OverdueClock()
     /// The plan that waits, and since when this node knows of it.
     private var settling: (plan: UInt64, sinceNs: UInt64)?
     private let node: NodeNumber
@@ -140,18 +146,29 @@ public struct TopologyAuthority: Sendable {
 
     // MARK: Plans
 
+    /// What holds the plan back at members that are up.
+    public var obstacles: [MoveObstacle] {
+        topology.isMoving ? topology.obstacles({ progress[$0] }, silence) : []
+    }
+
+    private var silence: Silence { Silence(absent: absent, overdueEpoch: overdue.overdueEpoch) }
+
     /// Takes the next step of the plan, where members are far enough, and asks how far they are.
     private mutating func moveOn(now: Now, into effects: inout [AuthorityEffect]) {
         guard topology.isMoving else { return }
         for node in topology.movingMembers { effects.append(.inquire(node)) }
+        let overdueEpoch = overdue.overdueEpoch
+        overdue.note(epoch: topology.epoch, nowNs: now.monotonicNs)
+        if overdue.overdueEpoch != overdueEpoch { mayMoveOn = true }
         guard case .idle = work, mayMoveOn else { return }
         let progress = progress
-        guard let next = topology.movingOn({ progress[$0] }) else { return mayMoveOn = false }
-        // Each step costs each member two fsyncs, and all that it has worked out about replicas.
-        let staying = topology.transfers.count { next.transfer(of: $0.partition) == $0 }
-        guard 4 * staying <= 3 * topology.transfers.count || now.monotonicNs >= gatheringNs else {
-            return
+        guard let next = topology.movingOn(despite: silence, { progress[$0] }) else {
+            return mayMoveOn = false
         }
+        // Each step costs each member two fsyncs, and all that it has worked out about replicas.
+        let busy = topology.transfers.filter { !$0.hasAddedReplica }
+        let staying = busy.count { next.transfer(of: $0.partition) == $0 }
+        guard 4 * staying <= 3 * busy.count || now.monotonicNs >= gatheringNs else { return }
         (mayMoveOn, gatheringNs) = (false, now.monotonicNs + Self.gatherNs)
         append(next, nil, into: &effects)
     }
@@ -189,6 +206,24 @@ public struct TopologyAuthority: Sendable {
         } catch {
             effects.append(.refuse(proposal.id, reason: error.description))
         }
+    }
+
+    /// Commits a plan, unless it would cost a quorum while some members are absent.
+    private mutating func appendPlan(
+        _ outcome: Topology, _ proposal: Proposal, into effects: inout [AuthorityEffect]
+    ) {
+        guard let loss = topology.quorumLoss(by: outcome, down: absent, quorums: quorums) else {
+            return append(outcome, proposal, into: &effects)
+        }
+        work = .idle
+        effects.append(.refuse(proposal.id, reason: loss.description, isFinal: false))
+    }
+
+    /// Members must acknowledge every stage again. Otherwise the last report of one that has just
+    /// died could finish a transfer that the abort can still take back.
+    private mutating func forgetAcknowledgements() {
+        for member in topology.members { progress[member.number]?.settledEpoch = 0 }
+        overdue = OverdueClock()
     }
 
     private mutating func noteConsulted(_ node: NodeNumber) {
@@ -375,6 +410,7 @@ public struct TopologyAuthority: Sendable {
             return work = .idle
         }
         distribute(now: now, into: &effects)
+        if case .steer(.abort, _) = proposal.change { forgetAcknowledgements() }
         if case .flush = proposal.change {
             holdsData = false
             work = .flushing(proposal, deadlineNs: now.monotonicNs + timing.adoptNs)
@@ -464,7 +500,7 @@ public struct TopologyAuthority: Sendable {
             refuse(proposal, preparation, reason: reason, into: &effects)
         case .consulting(let proposal, let outcome, let asked, let deadline):
             let waiting = asked.filter { !absent.contains($0) }
-            guard !waiting.isEmpty else { return append(outcome, proposal, into: &effects) }
+            guard !waiting.isEmpty else { return appendPlan(outcome, proposal, into: &effects) }
             guard now.monotonicNs >= deadline else { break }
             work = .idle
             let reason =

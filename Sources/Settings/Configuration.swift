@@ -28,6 +28,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var join: [SocketAddress] = []
     public internal(set) var isFounding = false
     public internal(set) var recovery = RecoveryMode.off
+    public internal(set) var joinsAsNew = false
     public internal(set) var restore = ""
     public internal(set) var zone = ""
     public internal(set) var weight = 0

@@ -33,6 +33,16 @@ extension Setting {
             disk fails.
             """),
         Setting(
+            .cluster, "join-as-new", \.joinsAsNew, Flag(), default: "no",
+            "join as a new member, even at the address of an old one",
+            """
+            A node whose 'data-dir' is empty takes the place of the member that is registered at its
+            peer address, if all other members are up and have copies of its keys. If it may be a
+            member but that is not certain, it exits and says so. With yes it always joins as a new
+            member; remove the old one with 'martletctl replace' or 'martletctl forget'. Use it for
+            one start, not in the configuration file.
+            """),
+        Setting(
             .cluster, "restore", \.restore, Text(range: 0...4000, placeholder: "FOLDER"),
             default: "",
             "begin with the data of a backup",

@@ -145,6 +145,7 @@ struct Trace {
             case .adopted(let epoch): return "adopted epoch \(epoch)"
             case .fetch: return "fetch"
             case .inquiry: return "how far is moving?"
+            case .obstacles(let obstacles): return "\(obstacles.count) obstacles to the plan"
             case .progress(let progress):
                 return "settled in epoch \(progress.settledEpoch), verified \(progress.verified)"
             case .detector(let message): return "\(message.body)"

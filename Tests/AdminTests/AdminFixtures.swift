@@ -138,6 +138,12 @@ final class FixedBackend: AdminBackend {
 
     func plan() throws(AdminError) -> TransferReport { try transfers() }
 
+    func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport {
+        var report = try transfers()
+        (report.isDryRun, report.refusal) = (true, "\(dryRun)")
+        return report
+    }
+
     func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport {
         guard plan ?? 9 == 9 else { throw .refused("no such plan to \(order)") }
         return try transfers()

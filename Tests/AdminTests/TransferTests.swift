@@ -98,7 +98,39 @@ import Testing
         for (name, figure) in expected { #expect(plan[name]?.integer == figure, "\(name)") }
     }
 
+    @Test func `every wait names its cause and what ends it`() throws {
+        let topology = try #require(try growing().movingOn { _ in nil })
+        var known = WaitReport.Circumstances()
+        known.rates = ("1mb", "8mb")
+        func reasons(_ topology: Topology) -> [WaitReport.Reason] {
+            WaitReport.all(in: topology, known).map(\.reason)
+        }
+        #expect(reasons(topology) == [.rateLimit])
+        known.obstacles = [.unacknowledged, .corruption].map { MoveObstacle($0, at: node(2)) }
+        #expect(reasons(topology) == [.corruption])
+        (known.down, known.hasLeader) = ([node(2)], false)
+        let pause = TopologyChange.steer(.pause, plan: topology.plan?.number ?? 0)
+        let paused = try topology.applying(pause, clusterIsEmpty: false)
+        #expect(reasons(paused) == [.paused, .noLeader, .memberDown])
+        let remedies = WaitReport.all(in: paused, known).map(\.remedy)
+        #expect(remedies[0].contains("'martletctl resume'"))
+        #expect(remedies[2].contains("'martletctl forget 2'"))
+    }
+
     // MARK: Requests
+
+    @Test(
+        arguments: [
+            ("leave=3,4", .leave(["3", "4"])), ("node=3&weight=9", .weigh("3", weight: 9)),
+            ("node=3&zone=b", .rezone("3", zone: "b")), ("replicas=2", .replicate(n: 2)),
+            ("partitions=512", .split(partitions: 512)), ("weight=9", nil), ("node=3", nil),
+            ("replicas=two", nil), ("replicas=2&leave=3", nil),
+        ] as [(String, DryRun?)])
+    func `a dry run names exactly one change`(query: String, expected: DryRun?) throws {
+        let (status, answer) = try ask("GET", "/v1/plan?" + query)
+        #expect(status == (expected == nil ? 400 : 200))
+        #expect(answer["refusal"]?.string == expected.map { "\($0)" })
+    }
 
     private func ask(
         _ method: String, _ target: String, _ body: String = ""
@@ -124,7 +156,7 @@ import Testing
         ]
         let expected: JSON = [
             "epoch": 9, "moving": true, "left": 109, "nodes": [node], "under_way": [partition],
-            "plan": .null,
+            "plan": .null, "waits": .array([]), "dry_run": false, "refusal": .null,
         ]
         let (status, report) = try ask("GET", "/v1/transfers")
         #expect(status == 200)

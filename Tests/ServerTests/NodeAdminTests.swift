@@ -191,7 +191,9 @@ extension ProcessTests {
             #expect(try reaches(2, servers[0]))
             #expect(try port.readiness == (200, "ready"))
             #expect(try port.set("w", "3") == 200)
-            let text = "2 of 3 members can be reached, requests need 3"
+            let text =
+                "2 of 3 members can be reached, requests need 3; waiting for node 3: start it, or "
+                + "run 'martletctl forget 3' if it is lost for good"
             #expect(try port.readiness == (503, text))
             #expect(try port.get("/v1/status")["node"]?["unreadiness"]?.string == text)
             #expect(try port.metric("martlet_ready") == 0)

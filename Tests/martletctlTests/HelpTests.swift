@@ -27,12 +27,12 @@ import Testing
                   resume [PLAN]               Go on with the plan that is paused.
                   abort [PLAN]                Take back the changes of the plan.
                   transfers                   Partitions on their way to other members.
-                  leave NODE...               Have members give up what they hold, and go.
-                  weigh NODE WEIGHT           Have a member hold more or less than others.
-                  zone NODE ZONE              Put a member into another failure domain.
+                  leave [--plan] NODE...      Have members give up what they hold, and go.
+                  weigh [--plan] NODE WEIGHT  Have a member hold more or less than others.
+                  zone [--plan] NODE ZONE     Put a member into another failure domain.
                   replace DEAD NEW            Have a member take the place of a lost one.
-                  partitions Q                Double the number of partitions.
-                  replicas N                  Give keys more or fewer replicas.
+                  partitions [--plan] Q       Double the number of partitions.
+                  replicas [--plan] N         Give keys more or fewer replicas.
                   forget [--plan] NODE...     Take out members that are lost for good.
                   remove [--plan] NODE...     The same as forget.
                   recover [--plan] NODE...    Go on after the loss of most voters.

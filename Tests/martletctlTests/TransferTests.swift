@@ -89,9 +89,9 @@ import Testing
     }
 
     @Test(arguments: [
-        (["leave"], "usage: martletctl leave NODE..."),
-        (["leave", "--plan", "2"], "usage: martletctl leave NODE..."),
-        (["weigh", "2"], "usage: martletctl weigh NODE WEIGHT"),
+        (["leave"], "usage: martletctl leave [--plan] NODE..."),
+        (["leave", "--now", "2"], "usage: martletctl leave [--plan] NODE..."),
+        (["weigh", "2"], "usage: martletctl weigh [--plan] NODE WEIGHT"),
         (["weigh", "2", "x"], "a weight is a number, not 'x'"),
         (["transfers", "2"], "usage: martletctl transfers"),
         (

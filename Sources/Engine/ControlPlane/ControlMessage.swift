@@ -32,6 +32,7 @@ internal import MartletPlacement
 ///                          (varint each)
 ///     21 inquiry           as 22, of releases that split no partitions; read and not sent
 ///     22 inquiry           how far is moving partitions? Who answers can read all plans
+///     30 obstacles         what holds a plan back (see MoveObstacle.swift)
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -54,6 +55,8 @@ public enum ControlMessage: Sendable, Equatable {
 
     case inquiry
     case progress(MoveProgress)
+    /// Not for the control plane: what the sender sees holding the plan back, for reports.
+    case obstacles([MoveObstacle])
     /// Not for the control plane either: what members' clocks say.
     case clock(ClockMessage)
 
@@ -108,6 +111,9 @@ public enum ControlMessage: Sendable, Equatable {
             bytes.append(progress.keepsHints ? 1 : 0)
             bytes.appendVarint(UInt64(progress.verified.count))
             for partition in progress.verified { bytes.appendVarint(UInt64(partition.rawValue)) }
+        case .obstacles(let obstacles):
+            bytes.append(30)
+            obstacles.encode(into: &bytes)
         case .addresses(let notices):
             bytes.append(15)
             bytes.appendVarint(UInt64(notices.count))
@@ -190,6 +196,7 @@ public enum ControlMessage: Sendable, Equatable {
                 progress.verified.append(PartitionID(rawValue: UInt16(partition)))
             }
             self = .progress(progress)
+        case 30: self = .obstacles(try [MoveObstacle](from: &reader))
         case let kind: throw .invalid("control message kind \(kind)")
         }
         try reader.finish()

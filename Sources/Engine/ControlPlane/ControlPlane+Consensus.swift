@@ -207,6 +207,7 @@ extension ControlPlane {
         authority = TopologyAuthority(topology: agreed, node: raft.node, term: term)
         authority?.driftMsMax = driftMsMax
         authority?.settleNs = settleNs
+        authority?.quorums = quorums
         route(now: now, into: &effects)
     }
 
@@ -220,9 +221,16 @@ extension ControlPlane {
     /// silent gives its seat to a learner, where there is one.
     mutating func adjustElectorate(now: Now, into effects: inout [Effect]) {
         guard raft.role == .leader, pending == nil, let agreed else { return }
-        let candidates = agreed.activeMembers
+        var present = agreed.activeMembers
             .filter { raft.mayBeThere($0.number, patienceNs: Self.seatKeptNs, now: now) }
-            .map { Candidate(node: $0.number, zone: $0.zone) }
+        if present.count == 2 {
+            // As the second voter, a joining node that dies would make its own abort impossible.
+            present.removeAll {
+                !raft.electorate.voters.contains($0.number)
+                    && (agreed.isJoining($0) || $0.isLeaving && agreed.plan?.isAborted == true)
+            }
+        }
+        let candidates = present.map { Candidate(node: $0.number, zone: $0.zone) }
         let wanted = raft.electorate.choosing(from: candidates)
         let members = agreed.activeMembers.map(\.number)
         guard let next = raft.electorate(towards: wanted, members: members, now: now) else {

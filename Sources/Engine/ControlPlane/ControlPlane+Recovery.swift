@@ -204,7 +204,7 @@ extension ControlPlane {
             guard raft.bug == .answersAnswers else { break }
             effects.append(.send(node, .topology(topology)))
         case .joinRequest, .propose, .prepare, .release, .fetch, .detector, .consensus,
-            .addresses, .survey, .clock, .inquiry:
+            .addresses, .survey, .clock, .inquiry, .obstacles:
             effects.append(.send(node, .topology(topology)))
         }
         return true

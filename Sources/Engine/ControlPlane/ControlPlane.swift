@@ -1,6 +1,7 @@
 public import MartletConsensus
 public import MartletEssentials
 public import MartletMembership
+public import MartletPlacement
 
 /// A node's part in what the cluster as a whole agrees on: the topology, who decides about it, who
 /// joins.
@@ -108,6 +109,12 @@ public struct ControlPlane: Sendable {
     public var settleNs: UInt64? = 0 {
         didSet { authority?.settleNs = settleNs }
     }
+    /// See `TopologyAuthority.quorums`.
+    public var quorums = Quorums() {
+        didSet { authority?.quorums = quorums }
+    }
+    /// See `TopologyAuthority.obstacles`; none unless this node leads.
+    public var obstacles: [MoveObstacle] { authority?.obstacles ?? [] }
     /// Changes that somebody wants and that are not decided.
     var proposals: [Proposal] = []
     package var hasProposals: Bool { !proposals.isEmpty }
@@ -230,7 +237,7 @@ public struct ControlPlane: Sendable {
             answer(survey: id, without: lost, to: node, now: now, into: &effects)
         case .surveyed(let id, let survey):
             noteSurvey(survey, id, from: node, now: now, into: &effects)
-        case .joinRequest, .detector, .addresses, .clock: break
+        case .joinRequest, .detector, .addresses, .clock, .obstacles: break
         case .consensus(let message):
             agree(.received(message, from: node), now: now, into: &effects)
         case .propose(let id, let change):
@@ -354,7 +361,7 @@ public struct ControlPlane: Sendable {
             case .refused(let id, let reason, _): effects.append(.refused(id, reason: reason))
             case .joinRequest, .propose, .prepare, .prepared, .release, .topology, .adopted,
                 .fetch, .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry,
-                .progress:
+                .progress, .obstacles:
                 break
             }
         }

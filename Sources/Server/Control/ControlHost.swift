@@ -70,6 +70,8 @@ protocol ControlServices: AnyObject, Sendable {
     func adopt(_ topology: Topology, done: @escaping @Sendable () -> Void)
     /// Writes that clients have begun and that are not stored yet, on all loops.
     func countUnstoredWrites(origin: Int, done: @escaping @Sendable (Int) -> Void)
+    /// What holds the plan back at this node. Does not wait.
+    func moveObstacles(_ topology: Topology, as node: NodeNumber) -> [MoveObstacle]
     /// How far all loops together are with moving partitions.
     func gatherMoveProgress(origin: Int, done: @escaping @Sendable (MoveProgress) -> Void)
 }

@@ -18,6 +18,7 @@ final class ControlShell {
     private let services: any ControlServices
     private var plane: ControlPlane
     private var queue = ControlQueue()
+    private var waits = WaitWatch()
     /// The connection on which each node was heard last: the way to one whose address changed.
     private var lastLinks: [NodeNumber: LinkID] = [:]
     private var random = SeededRandom.fromSystem()
@@ -62,6 +63,7 @@ final class ControlShell {
         clock = ClockShell(host, services, topology)
         plane.driftMsMax = UInt64(host.configuration.clockDriftMsMax)
         plane.settleNs = host.configuration.settleNs
+        plane.quorums = host.configuration.quorums
         let timer = Timer(loop: host.loop) { [unowned self] in tick() }
         timer.set(afterMs: ControlPlane.tickMs, repeatingEveryMs: ControlPlane.tickMs)
         self.timer = timer
@@ -107,6 +109,7 @@ final class ControlShell {
         send(ControlMessage.addresses(services.addresses.notices(for: node)).encoded(), to: node)
         detector.apply(.linkOpened(node))
         clock.apply(.linkOpened(node))
+        waits.repeatSoon()
     }
 
     private func noteAddresses(_ notices: [AddressNotice], from node: NodeNumber, _ link: LinkID) {
@@ -148,6 +151,8 @@ final class ControlShell {
             if let node { clock.apply(.received(message, from: node), on: link) }
         } else if case .addresses(let notices) = message {
             if let node { noteAddresses(notices, from: node, link) }
+        } else if case .obstacles(let obstacles) = message {
+            if let node { waits.receive(obstacles, from: node, nowNs: host.loop.now.monotonicNs) }
         } else if let node {
             guard queue.count < Self.backlogMax else { return }
             apply(.received(message, from: node))
@@ -171,6 +176,7 @@ final class ControlShell {
         let boundMs = UInt64(configuration.clockDriftMsMax)
         plane.driftMsMax = boundMs
         plane.settleNs = configuration.settleNs
+        plane.quorums = configuration.quorums
         clock.apply(.boundChanged(ms: boundMs))
     }
 
@@ -194,6 +200,7 @@ final class ControlShell {
             finish(proposal.id, "the node that leads did not answer: the change may still be made")
         }
         apply(.ticked)
+        if !isStopped { waits.tick(plane, host, services) }
     }
 
     private func apply(_ event: ControlPlane.Event) {

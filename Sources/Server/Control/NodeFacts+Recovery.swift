@@ -49,8 +49,9 @@ extension NodeFacts {
         try begin(topology, known)
     }
 
-    /// This node is `member` from now on, and has lost all that it had.
-    func resume(as member: Member, _ topology: Topology) throws(StorageError) {
+    /// This node is `member` from now on, and has lost all that it had. Returns its log.
+    @discardableResult
+    func resume(as member: Member, _ topology: Topology) throws(StorageError) -> RaftStored {
         // Before it is somebody: who ends in between is not to be it without them.
         try noteGaps(topology)
         try putID(member.id)
@@ -58,6 +59,7 @@ extension NodeFacts {
         consensus.doubt()
         // Last: a start that finds a topology asks nobody who it is.
         try begin(topology, consensus)
+        return consensus
     }
 
     private func putID(_ id: UniqueID) throws(StorageError) {

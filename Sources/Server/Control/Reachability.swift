@@ -31,6 +31,9 @@ final class Reachability: Sendable {
         var loops: [Loop?]
         var topology: Topology
         var moves = MoveMeter()
+        /// What members report as holding the plan back.
+        var moveObstacles: [MoveObstacle] = []
+        var hasLeader = true
         var isStopping = false
         /// Whether clients are let in: the last step of a start.
         var takesClients = false
@@ -128,6 +131,10 @@ final class Reachability: Sendable {
         state.withLock { state in
             if let damageNs = state.damageNs, damageNs < startNs { state.damageNs = nil }
         }
+    }
+
+    func note(_ obstacles: [MoveObstacle], hasLeader: Bool) {
+        state.withLock { ($0.moveObstacles, $0.hasLeader) = (obstacles, hasLeader) }
     }
 
     func judgeClock(_ defect: String?) { state.withLock { $0.clockDefect = defect } }

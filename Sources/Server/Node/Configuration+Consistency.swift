@@ -15,6 +15,9 @@ extension Configuration {
             .replaced(by: words).among(n)
     }
 
+    /// Those of keys whose keyspace sets none.
+    var quorums: Quorums { consistency(n: n).quorums }
+
     func rules(_ topology: Topology) -> ConsistencyRules {
         ConsistencyRules(settings: consistency(n: topology.n), topology: topology)
     }

@@ -85,8 +85,8 @@ extension Node {
     }
 
     static func findTopology(
-        _ configuration: Configuration, _ sockets: NodeSockets, _ past: Past,
-        _ description: MemberDescription, _ facts: NodeFacts, _ log: Log
+        _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout Past,
+        _ description: MemberDescription, _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
             return (stored, try findConsensus(configuration, past, stored, facts, log))
@@ -99,8 +99,16 @@ extension Node {
             // A directory that existed may be a volume whose content was lost.
             let rule: Joining.FoundingRule =
                 !seeds.isFirst ? .never : try mayFound(facts) ? .ifNoMemberRuns : .ifAllAreNew
-            joined = try Joining(.join, configuration, seeds, at: sockets.peers, description, log)
-                .run(founding: rule)
+            let admittance = Admittance(
+                configuration: configuration, sockets: sockets, seeds: seeds,
+                description: description, life: past.life, log: log
+            ) { admin.note(.waitingToJoin(reason: $0)) }
+            switch try admittance.run(founding: rule) {
+            case .noCluster: break
+            case .joined(let topology): joined = topology
+            case .recognized(let member, let topology):
+                return (topology, try resume(as: member, topology, &past, facts, log))
+            }
         }
         let topology: Topology
         let consensus: RaftStored

@@ -1,3 +1,4 @@
+internal import MartletConsensus
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -33,6 +34,24 @@ extension Node {
         } catch {
             throw StartFailure("\(error)")
         }
+    }
+
+    /// Makes an empty directory that of a member which has lost its own, and returns its log.
+    static func resume(
+        as member: Member, _ topology: Topology, _ past: inout Past, _ facts: NodeFacts, _ log: Log
+    ) throws(StartFailure) -> RaftStored {
+        let consensus: RaftStored
+        do throws(StorageError) {
+            consensus = try facts.resume(as: member, topology)
+        } catch {
+            throw StartFailure(error.description)
+        }
+        past.resume(as: member)
+        log.warn(
+            "the data directory is empty: recovering as the member that is registered at this "
+                + "address; its data is copied from the other replicas",
+            ["node": .integer(Int(member.number.rawValue)), "id": .describing(member.id)])
+        return consensus
     }
 
     /// The directory does not say which member this node is: the others know who was here.

@@ -69,7 +69,7 @@ public final class Node {
         facts = NodeFacts(storage: storage)
         try Self.recover(storage, configuration, sockets, log)
         if isFirstStart { try Self.permitFounding(facts) }
-        let past = try Self.readPast(facts, storage, log)
+        var past = try Self.readPast(facts, storage, log)
         let description = Self.describe(configuration, sockets, id: past.nodeID)
         admin.note(.joining)
         let stopSignal = Semaphore()
@@ -78,7 +78,7 @@ public final class Node {
         do throws(StartFailure) {
             grown = try Self.findGrownCluster(past, configuration, sockets, description, log)
             (topology, consensus) = try Self.findTopology(
-                configuration, sockets, past, description, facts, log)
+                configuration, sockets, &past, description, facts, admin, log)
             number = try Self.findNumber(past, topology, configuration)
             try Self.refuseCopy(past, topology, description, configuration)
             try Self.finishFlush(topology, facts, log)

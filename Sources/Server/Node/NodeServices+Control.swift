@@ -1,9 +1,12 @@
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletStorage
+internal import Synchronization
 
 extension NodeServices: ControlServices {
     func run(on loop: Int, _ work: @escaping @Sendable () -> Void) {
@@ -35,6 +38,18 @@ extension NodeServices: ControlServices {
             progress.join(MoveProgress(settledEpoch: self.soleCopies.settledEpoch(topology, self)))
             done(progress)
         }
+    }
+
+    func moveObstacles(_ topology: Topology, as node: NodeNumber) -> [MoveObstacle] {
+        guard topology.movingMembers.contains(node) else { return [] }
+        let isReceiving = topology.transfers.contains { $0.newcomer == node && $0.isCopying }
+        let space = storage.spaceState
+        var causes: [MoveObstacle.Cause] = []
+        if space == .exhausted || space == .low && isReceiving { causes.append(.diskFloor) }
+        if isReceiving, reachability.current.clockDefect != nil { causes.append(.clock) }
+        if let cause = soleCopies.obstacle { causes.append(cause) }
+        if gaps.load(ordering: .relaxed) > 0 { causes.append(.unverified) }
+        return causes.map { MoveObstacle($0, at: node) }
     }
 
     /// A shard goes on under new actors from `horizonMs` on.

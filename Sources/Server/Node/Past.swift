@@ -7,7 +7,7 @@ internal import MartletStorage
 
 /// What the data directory tells of this node's past, and what follows for its dots.
 struct Past {
-    let nodeID: UniqueID
+    private(set) var nodeID: UniqueID
     let topology: Topology?
     /// What the node has agreed to with the others; nil in a new directory, and in one of the first
     /// release.
@@ -17,7 +17,7 @@ struct Past {
     /// back.
     let isDoubtful: Bool
     /// Whether some partitions are unverified, since this start or an earlier one.
-    let isUnverified: Bool
+    private(set) var isUnverified: Bool
     /// The latest connection to each other member. Looked up, never iterated.
     let meetings: [UniqueID: PeerLives.Meeting]
     /// The latest runs that the directory accounts for, `previousLife` included.
@@ -73,4 +73,7 @@ struct Past {
         try facts.store(life: life)
         try rocks?.renewWitness()
     }
+
+    /// The directory was empty, and has turned out to be this member's.
+    mutating func resume(as member: Member) { (nodeID, isUnverified) = (member.id, true) }
 }

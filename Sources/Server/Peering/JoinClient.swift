@@ -199,7 +199,8 @@ final class JoinClient: StreamHandler {
         case .refused(_, let reason, let isFinal):
             finish(isFinal ? .refused(reason) : .failed(reason))
         case .joinRequest, .propose, .prepare, .prepared, .release, .adopted, .fetch,
-            .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress:
+            .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress,
+            .obstacles:
             finish(.failed("its answer makes no sense"))
         }
     }

@@ -46,6 +46,8 @@ struct Joining {
     private let peers: ListeningSocket
     private let description: MemberDescription
     private let log: Log
+    /// Gets the reason whenever a seed does not let the node in.
+    var noteWait: (String) -> Void = { _ in }
 
     init(
         _ wish: JoinClient.Wish, _ configuration: Configuration, _ seeds: JoinList,
@@ -70,6 +72,13 @@ struct Joining {
         } catch {
             throw StartFailure(error.description)
         }
+    }
+
+    /// Asks one node once, which need not be a seed.
+    func ask(_ address: SocketAddress) throws(StartFailure) -> JoinClient.Outcome {
+        let loop = try open()
+        defer { loop.stop() }
+        return JoinClient.ask(address, to: wish, as: description, secret: secret, loop: loop)
     }
 
     /// Asks each seed once; nil if none sends a topology.
@@ -117,6 +126,7 @@ struct Joining {
                     mayFound = false
                 }
                 lastReason = reason
+                noteWait("\(seed): \(reason)")
                 if reasons.updateValue(reason, forKey: seed) != reason {
                     log.warn(
                         "a seed does not let this node in yet; trying on",

@@ -57,6 +57,7 @@ final class StartingNode: AdminBackend {
         case openingStorage
         case restoring
         case joining
+        case waitingToJoin(reason: String)
         case startingShards
     }
 
@@ -78,6 +79,7 @@ final class StartingNode: AdminBackend {
             return "its log is read, \(log.readBytes >> 20) of \(log.bytes >> 20) MiB"
         case .restoring: return "the backup is put into its data directory"
         case .joining: return "it asks members to be taken into their cluster"
+        case .waitingToJoin(let reason): return "it is waiting to join its cluster: \(reason)"
         case .startingShards: return "its shards begin"
         }
     }
@@ -92,6 +94,7 @@ final class StartingNode: AdminBackend {
     func keyspaces() throws(AdminError) -> KeyspaceReport { throw refusal }
     func transfers() throws(AdminError) -> TransferReport { throw refusal }
     func plan() throws(AdminError) -> TransferReport { throw refusal }
+    func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport { throw refusal }
     func leave(_ words: [String]) throws(AdminError) -> TransferReport { throw refusal }
     func backup() throws(AdminError) -> BackupReport { throw refusal }
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport { throw refusal }

@@ -117,7 +117,7 @@ extension NodeAdmin {
         let voters = consensus.voters
         let left = voters.filter { voter in !members.contains { $0.number == voter } }
         switch removal {
-        case .forget: return nil
+        case .forget: return quorumLoss(by: [.forget(members.map(\.id))])?.description
         case .recover:
             guard left.count > voters.count / 2 else { return nil }
             return "a majority of the voters is left without them (\(left.count) of "

@@ -14,13 +14,17 @@ extension NodeAdmin {
     /// Partitions whose size stands for that of all.
     private static let sampledMax = 64
 
-    func transfers() throws(AdminError) -> TransferReport { report(judgesGoal: false) }
+    func transfers() throws(AdminError) -> TransferReport {
+        report(services.currentState, judgesGoal: false)
+    }
 
-    func plan() throws(AdminError) -> TransferReport { report(judgesGoal: true) }
+    func plan() throws(AdminError) -> TransferReport {
+        report(services.currentState, judgesGoal: true)
+    }
 
-    private func report(judgesGoal: Bool) -> TransferReport {
-        let state = services.currentState
+    func report(_ state: Reachability.State, judgesGoal: Bool) -> TransferReport {
         var report = TransferReport(state.topology, at: number, reachable: state.reachable)
+        report.waits = state.waits(services.configuration.current, as: number)
         report.plan = PlanReport(state.topology, measures(state), judgesGoal: judgesGoal)
         return report
     }
@@ -61,6 +65,7 @@ extension NodeAdmin {
         guard let plan = plan ?? services.reachability.current.topology.plan?.number else {
             throw .refused(TopologyRefusal.noPlan.description)
         }
+        if order == .commit { try checkCommit() }
         try decide(.steer(order, plan: plan))
         return try transfers()
     }
@@ -89,6 +94,7 @@ extension NodeAdmin {
         guard topology.members.contains(where: { $0.isStaying && !leavers.contains($0) }) else {
             throw .refused("not all members can leave: somebody has to hold the data")
         }
+        try checkQuorums(leavers.map { .leave($0.id) })
         var done: [String] = []
         for member in leavers {
             do throws(AdminError) {
@@ -128,7 +134,7 @@ extension NodeAdmin {
     }
 
     /// Those who are to hold something, and so can be told to hold more, less or nothing.
-    private func stayingMembers(
+    func stayingMembers(
         _ words: [String], _ topology: Topology
     ) throws(AdminError) -> [Member] {
         let named = try members(words, topology)
@@ -144,6 +150,9 @@ extension NodeAdmin {
     /// Has the members agree on a change, and returns once this node serves by it. Others follow by
     /// themselves.
     func decide(_ change: TopologyChange) throws(AdminError) {
+        if services.reachability.current.topology.movesVnodes(by: change) {
+            try checkQuorums([change])
+        }
         let latch = Latch<String?>()
         services.mailboxes[0].send(
             .call { host in host.shard?.control?.propose(change) { latch.open($0) } })

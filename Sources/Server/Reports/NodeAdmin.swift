@@ -61,6 +61,7 @@ final class NodeAdmin: AdminBackend {
             uncleanStarts: Int(clamping: services.uncleanStarts),
             members: members(state), views: views(topology), load: LoadReport(readings, services))
         report.nMax = topology.nMax
+        report.waits = state.waits(configuration, as: number)
         return report
     }
 

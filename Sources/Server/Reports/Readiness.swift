@@ -50,6 +50,7 @@ struct Readiness {
         guard present >= needed else {
             return "\(present) of \(state.topology.members.count) members can be reached, "
                 + "requests need \(needed)"
+                + (Self.absence(state, as: node).map { "; " + $0 } ?? "")
         }
         let isInformed = state.loops.allSatisfy { loop in
             guard let sinceNs = loop?.uninformedNs else { return true }
@@ -60,8 +61,10 @@ struct Readiness {
 
     private var diskObstacle: String? {
         switch space {
-        case .exhausted: return "the disk is full: nothing is written"
-        case .low: return "the disk is nearly full: new values are refused"
+        case .exhausted: return "the disk is full: nothing is written until space is freed"
+        case .low:
+            return "the disk is nearly full: new values are refused until space is freed, or "
+                + "'disk-floor' is lowered with 'martletctl config set'"
         case .ample: break
         }
         guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
@@ -74,14 +77,21 @@ struct Readiness {
         _ count: Int, _ state: Reachability.State, as node: NodeNumber?
     ) -> String {
         let text = "\(count) partitions are unverified until compared with their other replicas"
-        let reachable = state.reachable
-        let absent = state.topology.activeMembers.map(\.number).filter {
-            $0 != node && !reachable.contains($0)
+        var waits = [absence(state, as: node)].compactMap(\.self)
+        if state.topology.plan?.state == .paused, !state.topology.transfers.isEmpty {
+            waits.append(
+                "partitions that are moving are not compared while the plan is paused: run "
+                    + "'martletctl resume' or 'martletctl abort'")
         }
-        guard !absent.isEmpty else { return text + "; 'martletctl repair' shows the progress" }
-        let names = absent.map(\.description).joined(separator: " ")
-        return text + "; waiting for node \(names): start it, or run 'martletctl forget \(names)' "
-            + "if it is lost for good"
+        if waits.isEmpty { waits = ["'martletctl repair' shows the progress"] }
+        return ([text] + waits).joined(separator: "; ")
+    }
+
+    private static func absence(_ state: Reachability.State, as node: NodeNumber?) -> String? {
+        guard let node else { return nil }
+        let down = state.down(besides: node)
+        let absent = state.topology.activeMembers.map(\.number).filter(down.contains)
+        return absent.isEmpty ? nil : "waiting for \(absent.named): \(absent.startOrForget)"
     }
 
     private var clientObstacle: String? {

@@ -36,12 +36,24 @@ final class SoleCopyGuard: Sendable {
         var topology: Topology?
         var isWorking = false
         var loggedNs: UInt64?
+        /// The latest failed check, until that move passes or ends.
+        var failure: (move: Move, cause: MoveObstacle.Cause)?
     }
 
     private static let retryNs: UInt64 = 2_000_000_000
     private static let logPeriodNs: UInt64 = 60_000_000_000
 
     private let state = Mutex(State())
+
+    /// Why a move is held up; nil if none is.
+    var obstacle: MoveObstacle.Cause? {
+        state.withLock { state in
+            guard let failure = state.failure, let check = state.checks[failure.move] else {
+                return nil
+            }
+            return check == .passed ? nil : failure.cause
+        }
+    }
 
     /// The latest epoch that the node may report as settled. Starts the checks that are due, and
     /// does not wait for them.
@@ -132,12 +144,14 @@ final class SoleCopyGuard: Sendable {
                     ?? false
             }
             guard key != nil else { return true }
+            state.withLock { $0.failure = (move, .corruption) }
             guard isLogDue() else { return false }
             services.log.error(
                 "moves are waiting: a corrupt SST file hides keys of which this node has the only "
                     + "copy; restart it once with '--recover yes', or run 'martletctl abort'",
                 ["partition": .integer(partition.index)])
         } catch {
+            state.withLock { $0.failure = (move, .unreadable) }
             guard isLogDue() else { return false }
             services.log.error(
                 "moves are waiting: a partition cannot be read; check the disk",

@@ -32,8 +32,9 @@ final class MoveChecker: Checker {
             earlier.partitioning == topology.partitioning
         else { return due = [:] }
         for transfer in topology.transfers where transfer.since == topology.epoch {
+            // A withdrawal reads the same replicas as before, and may pass over silent members.
             guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
-                before.isJoint
+                before.isJoint, transfer.stage != .withdrawn
             else { continue }
             checkDrained(before, topology, scene)
             if transfer.stage == .filling { noteDue(transfer.partition, topology, scene) }

@@ -41,6 +41,10 @@ extension Command {
         Members become what they were before the plan: who was to leave stays, weights and zones
         are the former ones, and nodes that have joined leave again, and end. Who was removed stays
         so. What has moved moves back while clients go on; nothing is lost.
+
+        It does not wait for members that are down: partitions that are moving return to a single
+        set of replicas within seconds. Partitions that had finished moving go back when all their
+        replicas are up, or the missing one is forgotten.
         """)
 
     private static func order(_ name: String, _ summary: String, _ details: String) -> Command {

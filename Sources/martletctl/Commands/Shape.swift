@@ -31,15 +31,16 @@ extension Command {
         _ name: String, _ argument: String, field: String, _ summary: String, _ details: String
     ) -> Command {
         Command(
-            name: name, synopsis: "\(name) \(argument)", summary: summary, details: details,
+            name: name, synopsis: "\(name) [--plan] \(argument)", summary: summary,
+            details: details
+                + "\nWith --plan, only shows what would move, and whether it would be refused.",
             run: { invocation throws(Failure) in
-                let word = try invocation.words(1...1)[0]
+                let word = try invocation.changeWords(1)[0]
                 guard let number = Int(word) else {
                     throw .usage("\(argument) is a number, not '\(word)'")
                 }
                 let body = JSON.object([JSON.Member(field, .integer(number))])
-                let answer = try invocation.client.send("POST", "/v1/" + name, body: body)
-                return try invocation.show(answer, describe: TransferText.describePlan)
+                return try invocation.change("/v1/" + name, body: body, query: [name: word])
             })
     }
 }

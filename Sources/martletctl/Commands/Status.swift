@@ -28,6 +28,7 @@ private enum StatusText {
         let summary =
             clusterLine(cluster) + doubtLines(cluster["doubts"])
             + consensusLine(status["consensus"]) + moveLine(cluster, members)
+            + TransferText.describeWaits(status)
         return summary + nodeLine(node) + loadLines(status["load"] ?? .null) + "\n"
             + table(members) + ViewText.describe(status["views"]?.elements ?? [])
     }

@@ -27,7 +27,7 @@ extension Command {
         isLast: { TransferText.isLast($0) })
 
     static let leave = Command(
-        name: "leave", synopsis: "leave NODE...",
+        name: "leave", synopsis: "leave [--plan] NODE...",
         summary: "Have members give up what they hold, and go.",
         details: """
             Members, named by their numbers or ids (see 'martletctl status'), give up all partitions
@@ -35,52 +35,57 @@ extension Command {
             reading and writing. It returns once that is planned: 'martletctl transfers --watch'
             shows how far it is. What a member has a part in waits while that is away.
 
+            It is refused if it would cost a quorum, given the members that are down. With --plan,
+            only shows what would move, and whether it would be refused.
+
             For members that are lost see 'martletctl help forget'.
             """,
         run: { invocation throws(Failure) in
-            let nodes = invocation.words
+            let nodes = invocation.changeWords
             guard !nodes.isEmpty, nodes.allSatisfy({ !$0.hasPrefix("-") }) else {
                 throw .usage("usage: martletctl \(invocation.command.synopsis)")
             }
             let body: JSON = ["nodes": .array(nodes.map(JSON.string))]
-            let answer = try invocation.client.send("POST", "/v1/leave", body: body)
-            return try invocation.show(answer, describe: TransferText.describePlan)
+            return try invocation.change(
+                "/v1/leave", body: body, query: ["leave": nodes.joined(separator: ",")])
         })
 
     static let weigh = Command(
-        name: "weigh", synopsis: "weigh NODE WEIGHT",
+        name: "weigh", synopsis: "weigh [--plan] NODE WEIGHT",
         summary: "Have a member hold more or less than others.",
         details: """
             Gives a member, named by its number or id, another weight: one of 200 holds twice what
             one of 100 does. Partitions move while clients go on reading and writing. It returns
             once that is planned: 'martletctl transfers --watch' shows how far it is.
 
+            With --plan, only shows what would move, and whether it would be refused.
             The setting 'weight' is what a node joins with, and changes nothing later.
             """,
         run: { invocation throws(Failure) in
-            let words = try invocation.words(2...2)
+            let words = try invocation.changeWords(2)
             guard let weight = Int(words[1]) else {
                 throw .usage("a weight is a number, not '\(words[1])'")
             }
             let body: JSON = ["node": .string(words[0]), "weight": .integer(weight)]
-            let answer = try invocation.client.send("POST", "/v1/weigh", body: body)
-            return try invocation.show(answer, describe: TransferText.describePlan)
+            return try invocation.change(
+                "/v1/weigh", body: body, query: ["node": words[0], "weight": words[1]])
         })
 
     static let zone = Command(
-        name: "zone", synopsis: "zone NODE ZONE",
+        name: "zone", synopsis: "zone [--plan] NODE ZONE",
         summary: "Put a member into another failure domain.",
         details: """
             Gives a member, named by its number or id, another zone. Partitions move so that the
             replicas of each are in different zones again. It returns once that is planned.
 
+            With --plan, only shows what would move, and whether it would be refused.
             The setting 'zone' is what a node joins with, and changes nothing later.
             """,
         run: { invocation throws(Failure) in
-            let words = try invocation.words(2...2)
+            let words = try invocation.changeWords(2)
             let body: JSON = ["node": .string(words[0]), "zone": .string(words[1])]
-            let answer = try invocation.client.send("POST", "/v1/zone", body: body)
-            return try invocation.show(answer, describe: TransferText.describePlan)
+            return try invocation.change(
+                "/v1/zone", body: body, query: ["node": words[0], "zone": words[1]])
         })
 
     static let replace = Command(
@@ -105,7 +110,7 @@ enum TransferText {
 
     /// Whether there is nothing more to wait for.
     static func isLast(_ output: String) -> Bool {
-        if output == stillness { return true }
+        if output.hasPrefix(stillness) { return true }
         guard let report = try? JSON(parsing: Array(output.utf8)) else { return false }
         return report["moving"]?.bool == false
     }
@@ -117,15 +122,27 @@ enum TransferText {
     }
 
     static func describe(_ report: JSON) -> String {
-        guard report["moving"]?.bool ?? false else { return stillness }
+        guard report["moving"]?.bool ?? false else {
+            return stillness + describeWaits(report)
+        }
         let left = report["left"]?.integer ?? 0
         let partitions = report["under_way"]?.elements ?? []
         let head =
             report["plan"].flatMap(PlanText.describe)
             ?? "Partitions move: \(Figures.plural(left, "vnode")) left to copy\n"
-        return head + "\n"
+        return head + describeWaits(report) + "\n"
             + table(ofNodes: report["nodes"]?.elements ?? [])
             + (partitions.isEmpty ? "" : "\nUnder way:\n" + table(ofPartitions: partitions))
+    }
+
+    /// What a change is waiting for, and what ends each wait.
+    static func describeWaits(_ report: JSON) -> String {
+        (report["waits"]?.elements ?? []).map { wait in
+            let title = wait["blocking"]?.bool == false ? "In progress" : "Waiting"
+            let message = Table.printable(wait["message"]?.string ?? "")
+            let remedy = Table.printable(wait["remedy"]?.string ?? "")
+            return "\(title): \(message).\n  What to do: \(remedy).\n"
+        }.joined()
     }
 
     private static func table(ofNodes nodes: [JSON]) -> String {

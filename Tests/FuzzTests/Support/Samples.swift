@@ -226,6 +226,7 @@ enum Samples {
             .prepare(preparation), .prepared(preparation, isEmpty: true), .release(preparation),
             .adopted(epoch: 9), .fetch,
             .inquiry,
+            .obstacles([MoveObstacle(.diskFloor, at: NodeNumber(rawValue: 4))]),
             .progress(MoveProgress(settledEpoch: 300, verified: [PartitionID(rawValue: 200)])),
             .addresses([
                 AddressNotice(

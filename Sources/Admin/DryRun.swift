@@ -1,0 +1,36 @@
+/// A change whose plan is to be shown and not made: the parameters of `GET /v1/plan`.
+public enum DryRun: Equatable, Sendable {
+    case leave([String])
+    case weigh(String, weight: Int)
+    case rezone(String, zone: String)
+    case split(partitions: Int)
+    case replicate(n: Int)
+
+    /// Nil if the request has no parameters.
+    init?(_ request: HTTPRequest) throws(AdminError) {
+        func text(_ name: String) -> String? {
+            request.parameter(name).map { String(decoding: $0, as: UTF8.self) }
+        }
+        func number(_ name: String) throws(AdminError) -> Int? {
+            guard let text = text(name) else { return nil }
+            guard let number = Int(text) else { throw .refused("'\(name)' must be a number") }
+            return number
+        }
+        let node = text("node") ?? ""
+        let changes: [DryRun] = [
+            text("leave").map { DryRun.leave($0.split(separator: ",").map(String.init)) },
+            try number("weight").map { DryRun.weigh(node, weight: $0) },
+            text("zone").map { DryRun.rezone(node, zone: $0) },
+            try number("partitions").map { DryRun.split(partitions: $0) },
+            try number("replicas").map { DryRun.replicate(n: $0) },
+        ].compactMap(\.self)
+        let needsNode = text("weight") != nil || text("zone") != nil
+        guard changes.count <= 1, needsNode != node.isEmpty else {
+            throw .refused(
+                "name one change: leave=NODES, node=NODE with weight= or zone=, partitions= or "
+                    + "replicas=")
+        }
+        guard let change = changes.first else { return nil }
+        self = change
+    }
+}

@@ -1,0 +1,113 @@
+public import MartletEssentials
+public import MartletPlacement
+
+/// A quorum that can be reached with the members that are up, and that a change would take away.
+///
+/// Only primaries count. A fallback node accepts writes, but does not have the data.
+public struct QuorumLoss: Hashable, Sendable, CustomStringConvertible {
+    /// The members that are down and cause it, ascending.
+    public let nodes: [NodeNumber]
+    private let consequence: String
+
+    public var message: String { "\(nodes.named) cannot be reached, and \(consequence)" }
+    public var remedy: String { nodes.startOrForget }
+    public var description: String { "\(message): \(remedy)" }
+
+    /// Who replicates which keys, and under which quorums.
+    fileprivate struct Layout {
+        let table: PlacementTable
+        let counts: ReplicaCounts
+        let keyspaces: Keyspaces
+
+        func policy(of prefix: [UInt8], _ defaults: Quorums) -> Policy {
+            var quorums = defaults
+            let own = keyspaces.policy(of: prefix)?.quorums
+            for name in Quorums.Name.allCases { quorums[name] = own?[name] ?? defaults[name] }
+            return Policy(count: counts.count(of: prefix), quorums: quorums)
+        }
+    }
+
+    fileprivate struct Policy: Hashable {
+        let count: Int
+        let quorums: Quorums
+
+        /// How many of so many replicas a request needs. Unset, r and w are majorities.
+        func needed(_ name: Quorums.Name, of replicas: Int) -> Int {
+            let unset = name.mayBeZero ? 0 : replicas / 2 + 1
+            return min(quorums[name]?.count(of: replicas) ?? unset, replicas)
+        }
+    }
+
+    /// - Parameter defaults: the quorums of keys whose keyspace sets none.
+    fileprivate init?(
+        from before: Layout, to after: Layout, down: Set<NodeNumber>, _ defaults: Quorums
+    ) {
+        let partitioning = after.table.partitioning
+        let earlier =
+            before.table.partitioning == partitioning
+            ? before.table : before.table.split(into: partitioning)
+        var policies: [(before: Policy, after: Policy)] = []
+        for prefix in [[]] + before.keyspaces.prefixes + after.keyspaces.prefixes {
+            let pair = (before.policy(of: prefix, defaults), after.policy(of: prefix, defaults))
+            if !policies.contains(where: { $0 == pair }) { policies.append(pair) }
+        }
+        var (count, example) = (0, "")
+        var nodes: Set<NodeNumber> = []
+        for partition in partitioning.all
+        where after.table.replicas(of: partition).contains(where: down.contains) {
+            for (old, new) in policies {
+                let was = earlier.replicas(of: partition).prefix(old.count)
+                let will = after.table.replicas(of: partition).prefix(new.count)
+                let lost = Quorums.Name.allCases.first { name in
+                    was.count { !down.contains($0) } >= old.needed(name, of: was.count)
+                        && will.count { !down.contains($0) } < new.needed(name, of: will.count)
+                }
+                guard let lost else { continue }
+                count += 1
+                example = "\(lost.text) needs \(new.needed(lost, of: will.count)) of \(will.count)"
+                nodes.formUnion(will.filter(down.contains))
+                break
+            }
+        }
+        guard count > 0 else { return nil }
+        self.nodes = nodes.sorted()
+        consequence =
+            "\(count) of \(partitioning.count) partitions would lose their quorum (\(example) "
+            + "replicas)"
+    }
+
+    /// The same of the majority that topology changes need.
+    fileprivate init?(from before: [Capacity], to after: [Capacity], down: Set<NodeNumber>) {
+        func hasMajority(_ members: [Capacity]) -> Bool {
+            2 * members.count { !down.contains($0.node) } > members.count
+        }
+        guard hasMajority(before), !hasMajority(after) else { return nil }
+        nodes = after.map(\.node).filter(down.contains)
+        consequence = "the \(after.count) remaining members would have no majority"
+    }
+}
+
+extension Topology {
+    /// What the plan of `next` takes away that this topology's plan, if any, leaves in place.
+    ///
+    /// - Parameter quorums: those of keys whose keyspace sets none.
+    public func quorumLoss(
+        by next: Topology, down: Set<NodeNumber>, quorums: Quorums
+    ) -> QuorumLoss? {
+        guard !down.isEmpty, next.goal != nil else { return nil }
+        return QuorumLoss(from: target, to: next.target, down: down, quorums)
+            ?? QuorumLoss(from: capacities, to: next.capacities, down: down)
+    }
+
+    /// What the rest of the plan takes away.
+    public func quorumLossAtGoal(down: Set<NodeNumber>, quorums: Quorums) -> QuorumLoss? {
+        guard !down.isEmpty, goal != nil else { return nil }
+        let present = QuorumLoss.Layout(
+            table: placement, counts: tiers.counts, keyspaces: keyspaces)
+        return QuorumLoss(from: present, to: target, down: down, quorums)
+    }
+
+    private var target: QuorumLoss.Layout {
+        QuorumLoss.Layout(table: goal ?? placement, counts: wantedCounts, keyspaces: keyspaces)
+    }
+}

@@ -1,0 +1,105 @@
+internal import MartletAdmin
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSettings
+
+/// Exchanges with the other members what holds a plan back, publishes that for reports, and logs
+/// the waits that last.
+///
+/// Confined to the control loop.
+struct WaitWatch {
+    private static let periodNs: UInt64 = 1_000_000_000
+    /// Obstacles are sent when they change, and repeated while there are any.
+    private static let repeatNs: UInt64 = 10_000_000_000
+    private static let expiryNs: UInt64 = 25_000_000_000
+    /// A shorter wait is not worth a warning.
+    private static let quietNs: UInt64 = 3_000_000_000
+    private static let logPeriodNs: UInt64 = 60_000_000_000
+
+    private struct Subject: Hashable {
+        let reason: WaitReport.Reason
+        let node: NodeNumber?
+    }
+
+    private var nextLookNs: UInt64 = 0
+    private var own: [MoveObstacle] = []
+    private var nextSendNs: UInt64 = 0
+    /// By sender. Looked up and never iterated.
+    private var received: [NodeNumber: (obstacles: [MoveObstacle], untilNs: UInt64)] = [:]
+    /// When each of the present waits is logged next. Looked up and never iterated.
+    private var logNs: [Subject: UInt64] = [:]
+
+    mutating func receive(_ obstacles: [MoveObstacle], from node: NodeNumber, nowNs: UInt64) {
+        received[node] = (obstacles, nowNs + Self.expiryNs)
+    }
+
+    /// A member has connected, and may know nothing yet.
+    mutating func repeatSoon() { nextSendNs = 0 }
+
+    mutating func tick(
+        _ plane: ControlPlane, _ host: any ControlHost, _ services: any ControlServices
+    ) {
+        let now = host.loop.now
+        let nowNs = now.monotonicNs
+        guard nowNs >= nextLookNs else { return }
+        nextLookNs = nowNs + Self.periodNs
+        let topology = host.topology
+        send(services.moveObstacles(topology, as: host.number) + plane.obstacles, host, nowNs)
+        received = received.filter { $0.value.untilNs > nowNs }
+        var all = own
+        for obstacle in topology.members.flatMap({ received[$0.number]?.obstacles ?? [] })
+        where !all.contains(obstacle) {
+            all.append(obstacle)
+        }
+        services.reachability.note(all, hasLeader: plane.consensusStatus(now: now).leader != nil)
+        let waits = services.reachability.current.waits(host.configuration, as: host.number)
+        log(waits.filter(\.isBlocking), services.log, nowNs)
+    }
+
+    private mutating func send(_ found: [MoveObstacle], _ host: any ControlHost, _ nowNs: UInt64) {
+        guard found != own || !found.isEmpty && nowNs >= nextSendNs else { return }
+        (own, nextSendNs) = (found, nowNs + Self.repeatNs)
+        let bytes = ControlMessage.obstacles(found).encoded()
+        for member in host.topology.activeMembers where member.number != host.number {
+            host.sendControl(bytes, to: member.number)
+        }
+    }
+
+    private mutating func log(_ waits: [WaitReport], _ log: Log, _ nowNs: UInt64) {
+        let earlier = logNs
+        logNs = [:]
+        for wait in waits {
+            let subject = Subject(reason: wait.reason, node: wait.node)
+            let dueNs = earlier[subject] ?? nowNs + Self.quietNs
+            logNs[subject] = nowNs < dueNs ? dueNs : nowNs + Self.logPeriodNs
+            guard nowNs >= dueNs else { continue }
+            log.warn(
+                "a topology change is waiting",
+                ["reason": .text(wait.message), "remedy": .text(wait.remedy)])
+        }
+    }
+}
+
+extension Reachability.State {
+    /// The members that requests are not sent to, lost ones included.
+    func down(besides own: NodeNumber) -> Set<NodeNumber> {
+        Set(topology.members.map(\.number)).subtracting(reachable + [own])
+    }
+
+    /// What the topology's plan is waiting for.
+    func waits(_ configuration: Configuration, as own: NodeNumber) -> [WaitReport] {
+        guard topology.isMoving else { return WaitReport.all(in: topology, .init()) }
+        func shown(_ name: String) -> String { Setting.named(name)?.shown(in: configuration) ?? "" }
+        var known = WaitReport.Circumstances()
+        known.down = down(besides: own)
+        known.obstacles = moveObstacles
+        known.hasLeader = hasLeader
+        known.isManual = configuration.rebalance == .manual
+        known.quorums = configuration.quorums
+        known.rates = (shown("background-rate-min"), shown("background-rate-max"))
+        return WaitReport.all(in: topology, known)
+    }
+}
