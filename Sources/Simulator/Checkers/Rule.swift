@@ -50,5 +50,6 @@ enum Rule: String, CaseIterable, Sendable {
     case tombstonesGo = "tombstones go"
     case replicasCompare = "replicas compare"
     case movesEnd = "moves end"
+    case abortRestores = "abort restores availability"
     case everythingWorksAgain = "everything works again"
 }

@@ -53,6 +53,7 @@ final class Simulation {
     private static let listeningMs: UInt64 = 2100
     private static let lullMs = 3000
     private static let lullSteps = 50
+    private static let abortDrillOneIn = 4
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
@@ -103,6 +104,7 @@ final class Simulation {
         if !isBroken { observe(.healed) }
         let hasPurged = !isBroken && purges() && compares()
         if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
+        if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
         if !isBroken, plan.hasSecondPart { goOn() }
         takeDriverViolations()
     }
@@ -153,6 +155,15 @@ final class Simulation {
         cluster.observer = nil
         drill.run()
         drilled = drill.made
+    }
+
+    /// Nothing follows it, so its draws change no other part of a run.
+    private func drillAbort() {
+        guard random.oneIn(Self.abortDrillOneIn) else { return }
+        let drill = AbortDrill(scene, seed: random.next())
+        cluster.observer = nil
+        drill.run()
+        drilled.add(drill.made)
     }
 
     /// Counts what took effect, not what was requested: a change counts once a node has adopted it.
