@@ -73,6 +73,8 @@ extension ClientError.Code {
     public static let tokenExpired = Self(rawValue: "EXPIRED")
     public static let passwordRequired = Self(rawValue: "NOAUTH")
     public static let wrongPassword = Self(rawValue: "WRONGPASS")
+    /// The ACL user may not run the command, or not on these keys.
+    public static let noPermission = Self(rawValue: "NOPERM")
     /// The command, or one of its arguments, is wrong.
     public static let invalid = Self(rawValue: "ERR")
 

@@ -3,6 +3,8 @@ extension Martlet {
     public struct Configuration: Sendable {
         /// Some nodes of the cluster, each as `host`, `host:port` or `[ipv6]:port`.
         public var nodes: [String]
+        /// The ACL user; nil for the default user.
+        public var user: String?
         /// Never printed. ``Martlet/setPassword(_:)`` changes it for a running client.
         public var password: String?
         /// How long a call may take. Longer than the nodes' own `request-timeout-ms`, or their word
@@ -79,11 +81,12 @@ extension Martlet {
         private var greeting: [[UInt8]] {
             let quorums = consistency.allWords.map(\.storedBytes)
             let more = quorums.isEmpty ? [] : [["CONSISTENCY".storedBytes] + quorums]
-            return [Self.hello(password: password)] + more.map(Command.encode)
+            return [Self.hello(user: user, password: password)] + more.map(Command.encode)
         }
 
-        static func hello(password: String?) -> [UInt8] {
-            let identity = password.map { ["AUTH", "default", $0] } ?? []
+        static func hello(user: String? = nil, password: String?) -> [UInt8] {
+            let isAnonymous = user == nil && password == nil
+            let identity = isAnonymous ? [] : ["AUTH", user ?? "default", password ?? ""]
             return Command.encode((["HELLO", "3"] + identity).map(\.storedBytes))
         }
 
@@ -110,6 +113,7 @@ extension Martlet.Configuration: CustomReflectable {
             self,
             children: [
                 "nodes": nodes.map(Self.redacted),
+                "user": user as Any,
                 "password": password.map { _ in "<redacted>" } as Any,
                 "timeout": timeout, "readPatience": readPatience, "hedgesReads": hedgesReads,
                 "keepAlive": keepAlive, "hasObserver": observer != nil, "followsRing": followsRing,

@@ -20,6 +20,8 @@ public struct Martlet: Sendable {
     // condition makes compilers fail that people use today (swiftlang/swift#89577).
 
     var carrier: any Carrier
+    /// See `Configuration.user`.
+    private var user: String?
 
     /// How long a call may take, all its attempts together.
     public private(set) var timeout: Duration
@@ -44,7 +46,15 @@ public struct Martlet: Sendable {
         try self.init(configuration)
     }
 
+    /// Connects as an ACL user.
+    public init(_ nodes: String..., user: String, password: String?) throws {
+        var configuration = Configuration(nodes: nodes)
+        (configuration.user, configuration.password) = (user, password)
+        try self.init(configuration)
+    }
+
     public init(_ configuration: Configuration) throws {
+        user = configuration.user
         let settings = try configuration.settings()
         do {
             let network = try Network(settings, configuration.observer, configuration.transport)
@@ -110,7 +120,7 @@ public struct Martlet: Sendable {
     /// Open connections stay authenticated and calls in flight are not disturbed. Connections that
     /// were refused are tried again at once.
     public func setPassword(_ password: String?) {
-        carrier.setHello(Configuration.hello(password: password))
+        carrier.setHello(Configuration.hello(user: user, password: password))
     }
 
     /// Waits until all calls under way are answered, then closes all connections. Calls that come

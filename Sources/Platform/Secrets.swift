@@ -26,6 +26,13 @@ public enum Secrets {
         return try read(file: path)
     }
 
+    /// A client tool's ACL user: `option`, else `MARTLET_USER`; nil for the default user.
+    public static func clientUser(
+        _ option: String?, variable: String? = ProgramEnvironment.all["MARTLET_USER"]
+    ) -> String? {
+        (option ?? variable.map(trimmed)).flatMap { $0.isEmpty ? nil : $0 }
+    }
+
     private static let markers = ["password", "passwd", "requirepass", "secret", "masterauth"]
 
     /// `text` without what looks like a secret: the credentials of a URL, and everything after a

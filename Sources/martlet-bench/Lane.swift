@@ -179,10 +179,12 @@ extension Options {
     /// The commands that every connection begins with.
     var handshake: [[String]] {
         var commands: [[String]] = []
+        let isAnonymous = user == nil && password == nil
         if respVersion == 3 {
-            commands.append(["HELLO", "3"] + (password.map { ["AUTH", "default", $0] } ?? []))
-        } else if let password {
-            commands.append(["AUTH", password])
+            let login = isAnonymous ? [] : ["AUTH", user ?? "default", password ?? ""]
+            commands.append(["HELLO", "3"] + login)
+        } else if !isAnonymous {
+            commands.append(["AUTH"] + (user.map { [$0] } ?? []) + [password ?? ""])
         }
         if isCluster, route == .any { commands.append(["READONLY"]) }
         if !consistency.isEmpty { commands.append(["CONSISTENCY"] + consistency) }

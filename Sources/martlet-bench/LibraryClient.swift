@@ -156,6 +156,7 @@ extension Options {
 
     func makeLibraryClient() throws -> Martlet {
         var configuration = Martlet.Configuration(nodes: servers.map(\.description))
+        configuration.user = user
         configuration.password = password
         configuration.timeout = .seconds(timeoutSeconds)
         configuration.followsRing = isCluster

@@ -15,6 +15,7 @@ internal import MartletPlatform
             CommandLineTool.write(text)
             return .done
         }
+        options.user = Secrets.clientUser(options.user)
         options.password = try password(options)
         let status = DriverStatus()
         let signals = try StopSignals { status.requestStop() }

@@ -75,6 +75,9 @@ struct Option: Sendable {
             options.respVersion = try number(text, in: 2...3, "--resp")
         },
         Option(
+            "--user", "NAME", "The ACL user. Without this option it is taken from MARTLET_USER."
+        ) { options, text in options.user = text },
+        Option(
             "--password-file", "FILE",
             "The password is the first line of FILE. Without this option it is taken from "
                 + "MARTLET_PASSWORD or MARTLET_PASSWORD_FILE."

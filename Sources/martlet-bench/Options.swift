@@ -48,6 +48,8 @@ struct Options: Sendable {
     var timeoutSeconds = 5.0
 
     var respVersion = 2
+    /// Nil for the default user.
+    var user: String?
     var passwordFile: String?
     /// From the file or the environment; never printed.
     var password: String?

@@ -41,6 +41,7 @@ typealias Failure = CommandLineTool.Failure
 
     private static func connect(_ options: Options) throws -> Martlet {
         var configuration = Martlet.Configuration(nodes: options.nodes)
+        configuration.user = Secrets.clientUser(options.user)
         configuration.password = try Secrets.clientPassword()
         // A page is hundreds of commands.
         configuration.timeout = .seconds(20)

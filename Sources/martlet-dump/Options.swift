@@ -23,6 +23,7 @@ struct Options {
         sibling there.
 
           --node HOST:PORT  where a node takes clients (default 127.0.0.1:7379); repeatable
+          --user NAME       the ACL user (default: MARTLET_USER, or else the default user)
           --match PATTERN   export only these keys, as for SCAN
           --resume          go on where the same command has ended; an import keeps its place
                             in FILE.imported
@@ -39,6 +40,7 @@ struct Options {
     let action: Action
     let path: String
     private(set) var nodes: [String] = []
+    private(set) var user: String?
     private(set) var pattern = "*"
     private(set) var resumes = false
     private(set) var wantsJSON = false
@@ -52,6 +54,9 @@ struct Options {
             switch word {
             case "--resume": resumes = true
             case "--json": wantsJSON = true
+            case "--user":
+                guard let name = rest.popFirst() else { throw .usage("'--user' needs a value") }
+                user = name
             case "--node", "--match":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 if word == "--node" { nodes.append(value) } else { pattern = value }

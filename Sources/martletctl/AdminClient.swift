@@ -3,23 +3,38 @@ internal import MartletPlatform
 
 /// Asks the admin port of a node; every call is one connection and waits for the answer.
 struct AdminClient {
-    let address: SocketAddress
+    var address: SocketAddress
     let password: String?
+
+    /// A client of another node, with the same credentials.
+    func at(_ address: SocketAddress) -> AdminClient {
+        var client = self
+        client.address = address
+        return client
+    }
 
     func get(_ path: String) throws(Failure) -> [UInt8] {
         try send("GET", path, body: nil)
+    }
+
+    /// Nil for the default user.
+    var user: String?
+
+    private var authorization: String? {
+        guard let user else { return password.map { "Bearer \($0)" } }
+        return "Basic " + Array("\(user):\(password ?? "")".utf8).base64
     }
 
     func send(
         _ method: String, _ path: String, body: JSON?
     ) throws(Failure) -> [UInt8] {
         var request = "\(method) \(path) HTTP/1.1\r\nHost: \(address)\r\nConnection: close\r\n"
-        if let password { request += "Authorization: Bearer \(password)\r\n" }
+        if let authorization { request += "Authorization: \(authorization)\r\n" }
         let content = body.map { Array($0.text.utf8) } ?? []
         if body != nil {
             request += "Content-Type: application/json\r\nContent-Length: \(content.count)\r\n"
         }
-        guard !(password ?? "").utf8.contains(where: { $0 < 0x20 }) else {
+        guard !(authorization ?? "").utf8.contains(where: { $0 < 0x20 }) else {
             throw .failed("the password has control characters, which HTTP cannot carry")
         }
         let response: HTTPReply
@@ -38,7 +53,8 @@ struct AdminClient {
             throw .failed(
                 password == nil
                     ? "a password is needed: use --password-file FILE, or set MARTLET_PASSWORD"
-                    : "the password is wrong")
+                    : user == nil
+                        ? "the password is wrong" : "the user name or the password is wrong")
         case 414:
             throw .usage("a key or a prefix is too long to be sent to the admin port")
         default:

@@ -17,6 +17,8 @@ enum Help {
 
             Options:
               --admin HOST:PORT           The admin port of the node to ask: \(Options.adminDefault).
+              --user NAME                 The ACL user. Without this option: MARTLET_USER, or else
+                                          the default user.
               --json                      Print the node's answer as JSON, for programs.
               --watch                     Ask again every two seconds, until it is interrupted.
               --password-file FILE        The password is the first line of FILE. Without this

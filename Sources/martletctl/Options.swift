@@ -6,6 +6,7 @@ struct Options {
     static let adminDefault = SocketAddress(host: "127.0.0.1", port: 7381)
 
     private(set) var admin = Self.adminDefault
+    private(set) var user: String?
     private(set) var wantsJSON = false
     private(set) var wantsHelp = false
     private(set) var wantsVersion = false
@@ -30,6 +31,7 @@ struct Options {
                 guard let address = SocketAddress(text), address.port > 0, !address.host.isEmpty
                 else { throw .usage("'--admin' must be HOST:PORT, not '\(text)'") }
                 admin = address
+            case "--user": user = try Self.value(of: argument, arguments, &index)
             case "--password-file":
                 passwordFile = try Self.value(of: argument, arguments, &index)
             case "--":

@@ -64,7 +64,8 @@ enum Program {
         do throws(PlatformError) {
             let password = try Secrets.clientPassword(
                 file: options.passwordFile, variable: password, fileVariable: passwordFile)
-            client = AdminClient(address: options.admin, password: password)
+            client = AdminClient(
+                address: options.admin, password: password, user: Secrets.clientUser(options.user))
         } catch {
             throw .failed(error.description)
         }

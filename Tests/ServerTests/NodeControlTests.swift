@@ -38,7 +38,7 @@ extension ProcessTests {
             let server = try TestServer.martlet("--shards", "1")
             #expect(try control(server, "config", "get", "r").output.contains("r        QUORUM"))
             let set = try control(server, "config", "set", "request-timeout-ms", "250")
-            #expect(set.output == "request-timeout-ms is now 250\n")
+            #expect(set.output.hasPrefix("request-timeout-ms is now 250\nOnly this one node"))
             #expect(
                 try server.client().run("CONFIG", "GET", "request-timeout-ms").texts
                     == ["request-timeout-ms", "250"])

@@ -344,7 +344,9 @@ import Testing
 
         let set = run(
             "config", "set", "r", "1", replies: FakeNode.reply(#"{"name":"r","value":"1"}"#))
-        #expect(set.outcome.output == "r is now 1\n")
+        #expect(
+            set.outcome.output
+                == "r is now 1\nOnly this one node was changed; --all changes every node.\n")
         let request = set.requests.first ?? ""
         #expect(request.hasPrefix("PUT /v1/config HTTP/1.1\r\n"))
         #expect(request.contains("Content-Type: application/json\r\n"))
@@ -354,7 +356,7 @@ import Testing
             "config", "set", "n", "5", replies: FakeNode.reply(#"{"error":"no"}"#, status: 400))
         #expect(refused.outcome == .init(status: .failed, complaint: "martletctl: no\n"))
         let written = run("config", "rewrite", replies: FakeNode.reply(#"{"path":"/x.conf"}"#))
-        #expect(written.outcome.output == "wrote /x.conf\n")
+        #expect(written.outcome.output.hasPrefix("wrote /x.conf\nOnly this one node"))
     }
 
     @Test func `metrics are summed up`() {
@@ -444,10 +446,13 @@ import Testing
             (["status", "x"], "usage: martletctl status"),
             (["explain"], "usage: martletctl explain KEY"),
             (["explain", "a", "b"], "usage: martletctl explain KEY"),
-            (["config"], "usage: martletctl config get [PATTERN] | set NAME VALUE | rewrite"),
+            (
+                ["config"],
+                "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | rewrite [--all]"
+            ),
             (
                 ["config", "set", "a"],
-                "usage: martletctl config get [PATTERN] | set NAME VALUE | rewrite"
+                "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | rewrite [--all]"
             ),
             (
                 ["keyspace"],

@@ -39,7 +39,7 @@ import Testing
                   backup DIRECTORY ...        Copy the data of all members, while they serve.
                   autoscale THRESHOLD ...     Have nodes come and go with the load.
                   balance [--period SECONDS]  Bytes and requests of each member, and better weights.
-                  config get|set|rewrite ...  Show or change settings of the node.
+                  config get|set|rewrite ...  Show or change the settings of one node, or change them on all.
                   metrics [PATTERN]           What the node measures.
                   placement NODE...           Work out a placement without a cluster.
                   version                     The versions of martletctl and of the node.
@@ -47,6 +47,8 @@ import Testing
 
                 Options:
                   --admin HOST:PORT           The admin port of the node to ask: 127.0.0.1:7381.
+                  --user NAME                 The ACL user. Without this option: MARTLET_USER, or else
+                                              the default user.
                   --json                      Print the node's answer as JSON, for programs.
                   --watch                     Ask again every two seconds, until it is interrupted.
                   --password-file FILE        The password is the first line of FILE. Without this

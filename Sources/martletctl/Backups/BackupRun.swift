@@ -72,7 +72,7 @@ struct BackupRun {
             nodes.append(
                 Copier(
                     number: number,
-                    client: AdminClient(address: address, password: invocation.client.password)))
+                    client: invocation.client.at(address)))
         }
         return nodes
     }

@@ -4,25 +4,30 @@ internal import MartletPlatform
 extension Command {
     static let config = Command(
         name: "config", synopsis: "config get|set|rewrite ...",
-        summary: "Show or change settings of the node.",
+        summary: "Show or change the settings of one node, or change them on all.",
         details: """
-            config get [PATTERN]     Prints the settings whose names match, such as 'slowlog-*'.
-            config set NAME VALUE    Changes a setting until the node stops.
-            config rewrite           Makes the node's configuration file say what the node does.
+            config get [PATTERN]           Prints the settings that match, such as 'slowlog-*'.
+            config set [--all] NAME VALUE  Changes a setting until the node restarts.
+            config rewrite [--all]         Saves the current settings in the configuration file.
 
-            What the settings mean is in config/martlet.conf. Some can only be changed by a restart.
+            Settings are per node. With --all, the command goes to the admin port of every member;
+            if some fail, the others keep the change and the exit status is 1. Settings are
+            described in martlet.conf. Some can only be changed by a restart.
             """,
         run: { invocation throws(Failure) in
-            let words = invocation.words
+            let words = invocation.words.filter { $0 != "--all" }
+            let isForAll = words.count < invocation.words.count
             switch words.first {
-            case "get" where words.count <= 2:
+            case "get" where words.count <= 2 && !isForAll:
                 return try ConfigText.get(words.count > 1 ? words[1] : "*", invocation)
             case "set" where words.count == 3:
-                return try ConfigText.set(words[1], words[2], invocation)
-            case "rewrite" where words.count == 1: return try ConfigText.rewrite(invocation)
+                return try ConfigText.set(words[1], words[2], isForAll: isForAll, invocation)
+            case "rewrite" where words.count == 1:
+                return try ConfigText.rewrite(isForAll: isForAll, invocation)
             default:
                 throw .usage(
-                    "usage: martletctl config get [PATTERN] | set NAME VALUE | rewrite")
+                    "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | "
+                        + "rewrite [--all]")
             }
         })
 }
@@ -44,20 +49,20 @@ private enum ConfigText {
     }
 
     static func set(
-        _ name: String, _ value: String, _ invocation: CommandInvocation
+        _ name: String, _ value: String, isForAll: Bool, _ invocation: CommandInvocation
     ) throws(Failure) -> String {
         let body: JSON = ["name": .string(name), "value": .string(value)]
-        let answer = try invocation.client.send("PUT", "/v1/config", body: body)
-        return try invocation.show(answer) { answer in
+        let change = ConfigChange(method: "PUT", path: "/v1/config", body: body) { answer in
             let value = Table.printable(answer["value"]?.string ?? "")
-            return "\(Table.printable(name)) is now \(value.isEmpty ? "empty" : value)\n"
+            return "\(Table.printable(name)) is now \(value.isEmpty ? "empty" : value)"
         }
+        return isForAll ? try change.runOnAll(invocation) : try change.runOnOne(invocation)
     }
 
-    static func rewrite(_ invocation: CommandInvocation) throws(Failure) -> String {
-        let answer = try invocation.client.send("POST", "/v1/config/rewrite", body: [:])
-        return try invocation.show(answer) { answer in
-            "wrote \(Table.printable(answer["path"]?.string ?? ""))\n"
+    static func rewrite(isForAll: Bool, _ invocation: CommandInvocation) throws(Failure) -> String {
+        let change = ConfigChange(method: "POST", path: "/v1/config/rewrite", body: [:]) {
+            "wrote \(Table.printable($0["path"]?.string ?? ""))"
         }
+        return isForAll ? try change.runOnAll(invocation) : try change.runOnOne(invocation)
     }
 }

@@ -3,7 +3,7 @@ internal import MartletPlatform
 
 /// Asks the members of one cluster for their figures, through whichever of them are there.
 struct ClusterObserver {
-    private let password: String?
+    private let credentials: AdminClient
     /// Whom it was told to ask. The others are found through it.
     private let first: SocketAddress
     /// Admin ports of all members, the one that answered last before the others.
@@ -14,7 +14,7 @@ struct ClusterObserver {
     private var samples: [String: MemberSample] = [:]
 
     init(_ client: AdminClient) {
-        password = client.password
+        credentials = client
         first = client.address
         addresses = [client.address]
     }
@@ -63,7 +63,7 @@ struct ClusterObserver {
     // MARK: Asking
 
     private func client(_ address: SocketAddress) -> AdminClient {
-        AdminClient(address: address, password: password)
+        credentials.at(address)
     }
 
     /// From a member that knows a leader, if there is one: who is cut off knows old things.
