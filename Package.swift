@@ -144,6 +144,7 @@ let package = Package(
             ]),
         library("Membership", ["Essentials", "Hashing", "Placement"]),
         library("Replication"),
+        library("AccessControl", ["Commands", "Essentials", "Membership", "RESP"]),
         // Layer 3: pure.
         library(
             "Engine",
@@ -162,6 +163,7 @@ let package = Package(
         library(
             "Admin",
             [
+                "AccessControl", "RESP",
                 "Backups", "CMicroHTTPD", "Commands", "Essentials", "Logging", "MartletBuild",
                 "Membership",
                 "Placement", "Platform", "Settings",
@@ -170,6 +172,7 @@ let package = Package(
         library(
             "Server",
             [
+                "AccessControl",
                 "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus", "Engine",
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
@@ -220,6 +223,9 @@ let package = Package(
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
+        tests(
+            "AccessControlTests",
+            ["AccessControl", "Commands", "Essentials", "Membership", "RESP"]),
         tests("AntiEntropyTests", ["AntiEntropy", "Essentials", "Placement", "Records"]),
         tests("ConsensusTests", ["Consensus", "Essentials"]),
         tests(

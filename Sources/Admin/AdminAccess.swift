@@ -1,3 +1,5 @@
+internal import MartletAccessControl
+internal import MartletLogging
 internal import MartletPlatform
 internal import MartletSettings
 
@@ -6,32 +8,82 @@ struct AdminAccess {
     /// Slows down guessing: a connection tries four passwords a second, and there are at most 64.
     static let failureDelayMs = 250
 
+    enum Verdict {
+        case admitted(User)
+        case refused(HTTPResponse)
+    }
+
     let configuration: Configuration
     let logins: LoginGuard
+    /// Nil while the node is starting. Then the setting `password` gives read-only access.
+    let users: UserDirectory?
+    let audit: AuditLog?
 
-    /// Returns the refusal, or nil when the request may go on.
-    func refusal(of request: HTTPRequest) -> HTTPResponse? {
-        if !hasTrustedHost(request) {
-            return .error(
-                403, "this host name is not known here: use an address, or set a 'password'")
+    private static let starting = HTTPResponse.error(
+        503, "the node is starting and has not loaded its users yet")
+
+    /// Authenticates the request and checks that its user may make it.
+    func check(_ request: HTTPRequest) -> Verdict {
+        let verdict = authenticate(request)
+        guard case .admitted(let user) = verdict else { return verdict }
+        guard users != nil || request.isReadOnly else { return .refused(Self.starting) }
+        guard let reason = AdminRights.refusal(of: request, by: user) else { return verdict }
+        // A browser asks for credentials only after a 401.
+        guard request.header("authorization") != nil else {
+            return .refused(Self.challenge(reason))
         }
-        guard configuration.password.isSet else { return nil }
-        let attempt = request.header("authorization")
-        let nowNs = SystemClock.monotonicNs()
-        if attempt != nil, let seconds = logins.pauseSeconds(for: request.client, nowNs: nowNs) {
-            var response = HTTPResponse.error(
-                429, "too many wrong passwords came from this address: try again in \(seconds) s")
-            response.headers.append((name: "Retry-After", value: "\(seconds)"))
-            response.delayMs = Self.failureDelayMs
-            return response
+        audit?.record(
+            .denied, user: user.name, client: request.client,
+            ["reason": "http", "object": .text("\(request.method) \(request.path)")])
+        return .refused(.error(403, reason))
+    }
+
+    /// The default user's password is accepted with any name, so that clients which send an
+    /// arbitrary name keep working when somebody creates a user of that name.
+    private func authenticate(_ request: HTTPRequest) -> Verdict {
+        let directory = (users ?? UserDirectory()).configured(
+            passwordDigest: configuration.password.digest,
+            isRecovering: configuration.isRecoveringACL)
+        let header = request.header("authorization")
+        let credentials = header.flatMap(Self.credentials)
+        let claimed = credentials.flatMap { directory[$0.name] } ?? directory.defaultUser
+        if claimed.isOpen {
+            let reason = "this host name is not known here: use an address, or set a 'password'"
+            return hasTrustedHost(request) ? .admitted(claimed) : .refused(.error(403, reason))
         }
-        guard !isAuthorised(request) else { return nil }
-        var response = HTTPResponse.error(401, "the password of this cluster is needed")
-        response.headers.append((name: "WWW-Authenticate", value: "Basic realm=\"martlet\""))
         // Asking without a password is how every browser begins; only a wrong one is slowed.
-        guard let attempt else { return response }
-        logins.noteWrong(Array(attempt.utf8), from: request.client, nowNs: nowNs)
+        guard let header else {
+            return .refused(Self.challenge("the password of this cluster is needed"))
+        }
+        let nowNs = SystemClock.monotonicNs()
+        var response =
+            users == nil && credentials?.name != User.defaultName
+            ? Self.starting : Self.challenge("the user name or the password is wrong")
+        let pause = logins.pauseSeconds(for: request.client, nowNs: nowNs)
+        if let pause {
+            response = .error(
+                429, "too many wrong passwords came from this address: try again in \(pause) s")
+            response.headers.append((name: "Retry-After", value: "\(pause)"))
+        } else {
+            if let digest = credentials.map({ Cryptography.sha256($0.password) }),
+                let user = [claimed, directory.defaultUser].first(where: {
+                    $0.hasPassword(digest: digest)
+                })
+            {
+                return .admitted(user)
+            }
+            logins.noteWrong(Array(header.utf8), from: request.client, nowNs: nowNs)
+        }
+        audit?.record(
+            .loginFailed, user: credentials?.name ?? [], client: request.client,
+            ["protocol": "http", "throttled": .bool(pause != nil)])
         response.delayMs = Self.failureDelayMs
+        return .refused(response)
+    }
+
+    private static func challenge(_ reason: String) -> HTTPResponse {
+        var response = HTTPResponse.error(401, reason)
+        response.headers.append((name: "WWW-Authenticate", value: "Basic realm=\"martlet\""))
         return response
     }
 
@@ -56,7 +108,7 @@ struct AdminAccess {
     /// Against DNS rebinding: a page of somebody else whose name is made to point to this machine
     /// sends that name. With a password there is no need, since the browser has none for that name.
     private func hasTrustedHost(_ request: HTTPRequest) -> Bool {
-        guard !configuration.password.isSet, let host = request.header("host") else { return true }
+        guard let host = request.header("host") else { return true }
         guard let address = SocketAddress(host) ?? SocketAddress(host + ":80") else { return false }
         let known = [
             configuration.adminListen, configuration.adminAdvertise ?? configuration.adminListen,
@@ -65,19 +117,17 @@ struct AdminAccess {
             || known.contains { $0.host.lowercased() == address.host.lowercased() }
     }
 
-    private func isAuthorised(_ request: HTTPRequest) -> Bool {
-        guard let header = request.header("authorization") else { return false }
+    private static func credentials(in header: String) -> (name: [UInt8], password: [UInt8])? {
         let parts = header.split(separator: " ", maxSplits: 1)
-        guard parts.count == 2 else { return false }
+        guard parts.count == 2 else { return nil }
         switch parts[0].lowercased() {
-        case "bearer": return configuration.password.matches(Array(parts[1].utf8))
+        case "bearer": return (User.defaultName, Array(parts[1].utf8))
         case "basic":
-            // `user:password`; there are no users yet, so any name will do.
-            guard let decoded = Self.base64Decoded(parts[1]),
+            guard let decoded = base64Decoded(parts[1]),
                 let colon = decoded.firstIndex(of: UInt8(ascii: ":"))
-            else { return false }
-            return configuration.password.matches(Array(decoded[(colon + 1)...]))
-        default: return false
+            else { return nil }
+            return (Array(decoded[..<colon]), Array(decoded[(colon + 1)...]))
+        default: return nil
         }
     }
 

@@ -1,3 +1,4 @@
+public import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
 public import MartletLogging
@@ -49,15 +50,21 @@ public struct AdminRouter: Sendable {
     private let configuration: ConfigurationStore
     /// Its own, so that whoever guesses here keeps no client out, nor the other way round.
     private let logins: LoginGuard
+    private let users: UserDirectory?
+    let audit: AuditLog?
     let log: Log
 
+    /// - Parameter users: nil while the node is starting and does not know them.
     public init(
         backend: any AdminBackend, configuration: ConfigurationStore,
-        logins: LoginGuard = LoginGuard(), log: Log
+        logins: LoginGuard = LoginGuard(), users: UserDirectory? = UserDirectory(),
+        audit: AuditLog? = nil, log: Log
     ) {
         self.backend = backend
         self.configuration = configuration
         self.logins = logins
+        self.users = users
+        self.audit = audit
         self.log = log
     }
 
@@ -82,15 +89,24 @@ public struct AdminRouter: Sendable {
 
     public func respond(to request: HTTPRequest) -> HTTPResponse {
         // Probes of an orchestrator have no password, and these two give nothing away.
-        let isProbe = Self.probes.contains(request.path)
-        let access = AdminAccess(configuration: configuration.current, logins: logins)
-        if !isProbe, let refusal = access.refusal(of: request) {
+        let access = AdminAccess(
+            configuration: configuration.current, logins: logins, users: users, audit: audit)
+        guard !Self.probes.contains(request.path) else { return route(request, access) }
+        switch access.check(request) {
+        case .refused(let refusal):
             if refusal.delayMs > 0 {
                 log.warn("wrong password at the admin port", ["client": .text(request.client)])
             }
             return refusal
+        case .admitted(let user):
+            let response = route(request, access)
+            let isRouted = ![404, 405].contains(response.status)
+            if !request.isReadOnly, isRouted { record(request, by: user, response) }
+            return response
         }
+    }
 
+    private func route(_ request: HTTPRequest, _ access: AdminAccess) -> HTTPResponse {
         // libmicrohttpd leaves out the body of an answer to HEAD.
         let method = request.method == "HEAD" ? "GET" : request.method
         guard let route = Self.routes.first(where: { $0.path == request.path }) else {
@@ -204,7 +220,7 @@ public struct AdminRouter: Sendable {
         }
         let shown = Setting.named(name)?.shown(in: configuration.current) ?? value
         log.info("setting changed", ["name": .text(name.lowercased()), "value": .text(shown)])
-        return .json(["name": .string(name), "value": .string(shown)])
+        return .json(["name": .string(name), "value": .string(shown), "scope": "node"])
     }
 
     private func rewrite() -> HTTPResponse {

@@ -43,6 +43,7 @@ extension TopologyChange {
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial
+        case .setUser, .deleteUsers: .topologySections
         }
     }
 }

@@ -17,6 +17,10 @@ extension Topology {
         var next = self
         switch change {
         case .finalize(let level): try next.finalize(level)
+        case .setUser(let update):
+            next.users.apply(update)
+            if let defect = next.users.defect { throw .usersInvalid(defect) }
+        case .deleteUsers(let names): next.users.remove(names)
         case .join(let description): try next.join(description)
         case .updateAddresses(let id, let addresses):
             let index = try indexOfMember(id)

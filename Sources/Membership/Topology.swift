@@ -46,6 +46,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var tiers = Tiers()
     /// Determines which formats and messages the members may use. It never decreases.
     public internal(set) var featureLevel = FeatureLevel.initial
+    /// The ACL users. Empty below feature level 2.
+    public internal(set) var users = UserRecords()
 
     /// The topology of a new cluster of one.
     ///

@@ -17,7 +17,8 @@ public import MartletEssentials
 ///
 /// A flush is committed at once. It is answered when all members have adopted it, or after a
 /// time-out with the names of those that have not: these adopt it when they are back, before they
-/// serve.
+/// serve. A change of users is answered when all members that are not absent have adopted it, or
+/// after the same timeout, so that a client can use it on any node as soon as it has the answer.
 ///
 /// Committing is the log's part: an entry is a step from one topology to the next. Whoever leads
 /// next begins with what was committed, and proposers ask again.
@@ -273,7 +274,7 @@ public struct TopologyAuthority: Sendable {
     private mutating func answerUnchanged(
         _ proposal: Proposal, now: Now, into effects: inout [AuthorityEffect]
     ) {
-        if case .flush = proposal.change, !behind.isEmpty {
+        if proposal.change.awaitsAdoption, !behind.isEmpty {
             work = .flushing(proposal, deadlineNs: now.monotonicNs + timing.adoptNs)
         } else {
             effects.append(.accept(proposal.id, topology))
@@ -375,8 +376,8 @@ public struct TopologyAuthority: Sendable {
             return work = .idle
         }
         distribute(now: now, into: &effects)
-        if case .flush = proposal.change {
-            holdsData = false
+        if case .flush = proposal.change { holdsData = false }
+        if proposal.change.awaitsAdoption {
             work = .flushing(proposal, deadlineNs: now.monotonicNs + timing.adoptNs)
         } else {
             work = .idle
@@ -421,6 +422,8 @@ public struct TopologyAuthority: Sendable {
             // Members go on holding writes: the next leader may commit it.
             endCommitting(
                 reason: "\(reason); this change may still be made", into: &effects)
+        case .flushing(let proposal, _) where proposal.change.changesUsers:
+            effects.append(.accept(proposal.id, topology))
         case .flushing(let proposal, _):
             effects.append(
                 .refuse(proposal.id, reason: "flushed, but nobody knows where yet: \(reason)"))
@@ -472,7 +475,8 @@ public struct TopologyAuthority: Sendable {
                 + "member has to run a release that knows how"
             effects.append(.refuse(proposal.id, reason: reason))
         case .flushing(let proposal, let deadline):
-            if behind.isEmpty {
+            let hasWaited = now.monotonicNs >= deadline || behind.allSatisfy(absent.contains)
+            if behind.isEmpty || proposal.change.changesUsers && hasWaited {
                 work = .idle
                 effects.append(.accept(proposal.id, topology))
             } else if now.monotonicNs >= deadline {

@@ -19,6 +19,8 @@ internal import MartletPlacement
 //     12 split           partitions (varint)
 //     13 replicate       n (varint)
 //     14 finalize        feature level (1)
+//     15 set user        update (see UserRecords.swift)
+//     16 delete users    count (varint), names (varint size and bytes each)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -38,6 +40,8 @@ extension TopologyChange {
         case split = 12
         case replicate = 13
         case finalize = 14
+        case setUser = 15
+        case deleteUsers = 16
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -85,6 +89,13 @@ extension TopologyChange {
             bytes.append(Kind.replicate.rawValue)
             bytes.appendVarint(UInt64(clamping: n))
         case .finalize(let level): bytes += [Kind.finalize.rawValue, level.rawValue]
+        case .setUser(let update):
+            bytes.append(Kind.setUser.rawValue)
+            update.encode(into: &bytes)
+        case .deleteUsers(let names):
+            bytes.append(Kind.deleteUsers.rawValue)
+            bytes.appendVarint(UInt64(names.count))
+            for name in names { bytes.appendSized(name) }
         case .forget(let ids):
             bytes.append(Kind.forget.rawValue)
             bytes.appendVarint(UInt64(ids.count))
@@ -127,6 +138,13 @@ extension TopologyChange {
             self = .steer(order, plan: try reader.readVarint())
         case .split: self = .split(partitions: Int(clamping: try reader.readVarint()))
         case .replicate: self = .replicate(n: Int(clamping: try reader.readVarint()))
+        case .setUser: self = .setUser(try UserUpdate(from: &reader))
+        case .deleteUsers:
+            var names: [[UInt8]] = []
+            for _ in 0..<(try reader.readCount()) {
+                names.append(try reader.readSized(max: UserRecord.nameSizeMax))
+            }
+            self = .deleteUsers(names)
         case .finalize: self = .finalize(FeatureLevel(rawValue: try reader.readByte()))
         case .forget:
             var ids: [UniqueID] = []

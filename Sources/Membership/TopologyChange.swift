@@ -30,6 +30,10 @@ public enum TopologyChange: Hashable, Sendable {
     case unsetKeyspace(prefix: [UInt8])
     /// Raises the cluster's feature level, once every member has durably committed to it.
     case finalize(FeatureLevel)
+    /// Creates or replaces an ACL user, unless it has changed since the update's base.
+    case setUser(UserUpdate)
+    /// Names of no user are ignored.
+    case deleteUsers([[UInt8]])
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -40,10 +44,18 @@ public enum TopologyChange: Hashable, Sendable {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .finalize:
+            .finalize, .setUser, .deleteUsers:
             false
         }
     }
+
+    var changesUsers: Bool {
+        if case .setUser = self { return true }
+        return if case .deleteUsers = self { true } else { false }
+    }
+
+    /// Whether the answer waits until the members have adopted the change.
+    var awaitsAdoption: Bool { if case .flush = self { true } else { changesUsers } }
 
     /// Whom this change gives up: they cannot be asked.
     public var forgotten: [UniqueID] {
@@ -63,7 +75,7 @@ extension Topology {
             }
         case .setKeyspace(let prefix, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
-        case .updateAddresses, .flush, .steer, .finalize: false
+        case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers: false
         }
     }
 
@@ -86,6 +98,8 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     /// Numbers are never reused, and all are used up.
     case numbersUsedUp
     case keyspaceInvalid(String)
+    /// A limit on users would be exceeded.
+    case usersInvalid(String)
     /// The number of partitions, or n.
     case shapeInvalid(String)
     /// Of who wants a flush.
@@ -104,6 +118,7 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
         case .memberInvalid(let defect), .keyspaceInvalid(let defect), .shapeInvalid(let defect):
             defect
         case .featureLevel(let reason): reason
+        case .usersInvalid(let defect): defect
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "
                 + "try again"

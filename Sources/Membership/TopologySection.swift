@@ -6,6 +6,7 @@ internal import MartletEssentials
 //     count (varint), then for each section, ascending by tag: tag (1), size (varint), payload
 //
 //     1 feature level    level (1)
+//     2 users            see UserRecords.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -16,16 +17,19 @@ internal import MartletEssentials
 /// Topologies, steps and log snapshots then carry it.
 enum TopologySection: Hashable, Sendable {
     case featureLevel(FeatureLevel)
+    case users(UserRecords)
 
     private var tag: UInt8 {
         switch self {
         case .featureLevel: 1
+        case .users: 2
         }
     }
 
     private func encodePayload(into bytes: inout [UInt8]) {
         switch self {
         case .featureLevel(let level): bytes.append(level.rawValue)
+        case .users(let users): users.encode(into: &bytes)
         }
     }
 
@@ -37,6 +41,7 @@ enum TopologySection: Hashable, Sendable {
                 throw .invalid("feature level \(level)")
             }
             self = .featureLevel(level)
+        case 2: self = .users(try UserRecords(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -69,13 +74,14 @@ extension Topology {
     /// The sections that this topology's feature level has, ascending by tag.
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
-        return [.featureLevel(featureLevel)]
+        return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
     }
 
     mutating func set(_ sections: [TopologySection]) {
         for section in sections {
             switch section {
             case .featureLevel(let level): featureLevel = max(featureLevel, level)
+            case .users(let records): users = records
             }
         }
     }

@@ -23,6 +23,9 @@ public struct Configuration: Sendable, Equatable {
     var clusterSecretFile = ""
     public internal(set) var isProtected = false
     public internal(set) var allowsFlush = false
+    public internal(set) var isRecoveringACL = false
+    public internal(set) var aclLogEntriesMax = 0
+    public internal(set) var auditLogPath = ""
 
     // Cluster.
     public internal(set) var join: [SocketAddress] = []

@@ -8,7 +8,7 @@ struct Environment {
     /// Set for Martlet's build, tests and tools, or commonly in container images.
     private static let otherNames = [
         "COMMIT", "DIFFERENTIAL_ROUNDS", "HOME", "LARGE_PAGES", "NAME", "REWRITE", "ROCKSDB",
-        "VERSION",
+        "USER", "VERSION",
     ]
     private static let otherPrefixes = ["ENV_", "FUZZ_", "TEST_"]
 

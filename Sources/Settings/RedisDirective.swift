@@ -117,7 +117,7 @@ extension RedisDirective {
         "client-output-buffer-limit": "use 'client-output-limit'",
         "logfile syslog-*": "logs go to the standard error; see 'log-level' and 'log-format'",
         "daemonize pidfile supervised": "the server runs in the foreground",
-        "user acl*": "there are no ACLs; see 'password'",
+        "user acl*": "users are stored in the cluster; create them with ACL SETUSER",
         "rename-command": "commands cannot be renamed; 'flush no' disables FLUSHALL and FLUSHDB",
         "tls-*": "the server has no TLS; terminate it in a proxy",
         "tcp-backlog always-show-logo set-proc-title proc-title-template locale-collate lazyfree-* oom-score-* disable-thp activerehashing dynamic-hz jemalloc-* loadmodule hash-max-* list-* set-max-* zset-max-* hll-* stream-node-* active-defrag-*":

@@ -18,11 +18,6 @@ public struct Secret: Sendable, Equatable, CustomStringConvertible, CustomReflec
 
     public var customMirror: Mirror { Mirror(reflecting: description) }
 
-    /// Whether `candidate` is this password, in a time that does not tell how far it is right.
-    ///
-    /// An unset secret matches nothing: whether a password is needed at all is the caller's
-    /// question.
-    public func matches(_ candidate: [UInt8]) -> Bool {
-        isSet && Cryptography.constantTimeEquals(Array(revealed.utf8), candidate)
-    }
+    /// The SHA-256 digest; nil if no password is set.
+    public var digest: [UInt8]? { isSet ? Cryptography.sha256(Array(revealed.utf8)) : nil }
 }

@@ -3,12 +3,12 @@ extension Setting {
         Setting(
             .security, "password", aliases: ["requirepass"], \.password, Password(), default: "",
             isChangeable: true, agreement: .same,
-            "what clients must give with AUTH, and admins over HTTP",
+            "the password of the default user",
             """
-            HELLO takes it, too; over HTTP it goes into `Authorization: Bearer PASSWORD` or into a
-            browser's dialog, with any user name. Without one, nobody is asked. Prefer
-            'password-file' or this file to the command line, where every user of the machine can
-            read it. Redis' name for it, 'requirepass', is understood as well.
+            Clients send it with AUTH or HELLO, HTTP clients as `Authorization: Bearer PASSWORD` or
+            with Basic authentication. If it is empty, the default user needs no password, unless
+            ACL SETUSER has given it one. Prefer 'password-file' or this file to the command line,
+            where every user of the machine can read it. Redis' name 'requirepass' is accepted too.
             """),
         Setting(
             .security, "password-file", \.passwordFile, Text(range: 0...4000, placeholder: "FILE"),
@@ -40,6 +40,30 @@ extension Setting {
             With yes, the server does not start when 'listen' or 'admin-listen' is reachable from
             other machines and 'password' is empty, or 'peer-listen' is and 'cluster-secret' is
             empty. Say no only where the network itself keeps strangers out.
+            """),
+        Setting(
+            .security, "acl-recovery", \.isRecoveringACL, Flag(), default: "no",
+            "ignore the ACL rules of the default user on this node",
+            """
+            For an operator who is locked out. With yes, the default user is enabled on this node,
+            has all permissions, and authenticates with 'password' only. Repair the users with ACL
+            SETUSER, then restart the node without this setting.
+            """),
+        Setting(
+            .security, "acllog-max-len", \.aclLogEntriesMax, Count(0...10_000), default: "128",
+            isChangeable: true,
+            "how many entries ACL LOG keeps",
+            """
+            ACL LOG lists this node's denied commands and failed logins. The oldest are dropped.
+            """),
+        Setting(
+            .security, "audit-log", \.auditLogPath, Text(range: 0...4000, placeholder: "FILE"),
+            default: "",
+            "the file for administrative actions, failed logins and denied requests",
+            """
+            One line per event, in 'log-format'. If it is empty, the lines go to the standard error,
+            whatever 'log-level' is. The file is opened for each write, so it can be rotated by
+            renaming it.
             """),
         Setting(
             .security, "flush", \.allowsFlush, Flag(), default: "no", isChangeable: true,

@@ -255,6 +255,15 @@ import Testing
         #expect(sink.lines.count == 3)
     }
 
+    @Test func `nothing is changed before the node knows its users`() {
+        let router = AdminRouter(
+            backend: FixedBackend(), configuration: store, users: nil, log: Log(sink: sink))
+        let statuses = ["GET", "PUT"].map {
+            router.respond(to: HTTPRequest(method: $0, target: Array("/v1/config".utf8))).status
+        }
+        #expect(statuses == [200, 503])
+    }
+
     @Test func `a password that is set is neither shown nor logged`() throws {
         let response = ask(
             "PUT", "/v1/config", headers: jsonType,

@@ -79,7 +79,7 @@ import Testing
     @Test func `a password can be set and is not shown`() {
         let store = ConfigurationStore(Configuration())
         #expect(complaint(store, ["requirepass": "hunter2"]) == nil)
-        #expect(store.current.password.matches(Array("hunter2".utf8)))
+        #expect(store.current.password == Secret("hunter2"))
         #expect(store.get(["*"]).allSatisfy { !$0.value.contains("hunter2") })
         #expect(store.get(["requirepass"]).map(\.value) == ["(set)"])
         #expect(complaint(store, ["requirepass": ""]) == nil)

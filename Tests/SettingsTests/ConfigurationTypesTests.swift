@@ -89,12 +89,8 @@ import Testing
         #expect("\(Secret(""))" == "")
     }
 
-    @Test func `a secret matches itself only`() {
-        let secret = Secret("hunter2")
-        #expect(secret.matches(Array("hunter2".utf8)))
-        for wrong in ["", "hunter", "hunter22", "Hunter2", "hunter2hunter2"] {
-            #expect(!secret.matches(Array(wrong.utf8)))
-        }
-        #expect(!Secret("").matches([]))
+    @Test func `only a secret that is set has a digest`() {
+        #expect(Secret("hunter2").digest == Cryptography.sha256(Array("hunter2".utf8)))
+        #expect(Secret("").digest == nil)
     }
 }

@@ -51,8 +51,22 @@ enum CommandHelp {
 
     private static let acl = lines(
         """
+        CAT [<category>]
+            List the command categories, or the commands in <category>.
+        DELUSER <username> [<username> ...]
+            Delete users on all nodes and close their connections.
+        DRYRUN <username> <command> [<arg> ...]
+            Check whether the user may run the command, without running it.
+        GETUSER <username>
+            Show the rules of a user.
+        GENPASS [<bits>]
+            Generate a random password, of 256 bits by default.
         LIST
             Show users details in config file format.
+        LOG [<count> | RESET]
+            Show or clear this node's log of denied commands and failed logins.
+        SETUSER <username> [<rule> ...]
+            Create or change a user on all nodes.
         USERS
             List all the registered usernames.
         WHOAMI

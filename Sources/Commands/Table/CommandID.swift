@@ -29,9 +29,12 @@ public enum CommandID: UInt8, Sendable, CaseIterable {
         readWrite, clusterReplicas, clusterSlaves, clusterLinks, clusterMyShardID
     // What tools ask of every Redis.
     case memory, memoryUsage, memoryStats, memoryDoctor, memoryPurge, memoryHelp, module,
-        moduleList, moduleHelp, acl, aclWhoAmI, aclList, aclUsers, aclHelp, role, wait, lastSave,
+        moduleList, moduleHelp, role, wait, lastSave,
         function, functionFlush, functionList, functionHelp, pubsub, pubsubChannels, pubsubNumSub,
         pubsubNumPat, pubsubHelp
+    // Access control.
+    case acl, aclWhoAmI, aclList, aclUsers, aclHelp, aclSetUser, aclDeleteUser, aclGetUser,
+        aclCategories, aclLog, aclDryRun, aclGeneratePassword, monitor
     // Transactions.
     case multi, exec, discard, watch, unwatch
     // Martlet's own.

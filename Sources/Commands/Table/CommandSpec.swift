@@ -44,8 +44,13 @@ public struct CommandSpec: Sendable {
         arity >= 0 ? argumentCount == arity : argumentCount >= -arity
     }
 
+    /// Whether it writes to the keyspace without naming keys, as `FLUSHALL` does.
+    public var writesEveryKey: Bool {
+        keys.isEmpty && categories.isSuperset(of: [.keyspace, .write])
+    }
+
     /// Redis' answer to a wrong number of words.
-    var arityFailure: CommandFailure {
+    public var arityFailure: CommandFailure {
         CommandFailure("ERR wrong number of arguments for '\(name)' command")
     }
 }

@@ -21,14 +21,14 @@ extension CommandTable {
     }
 
     /// Finds `get`, or `client|id`.
-    private static func find(_ name: [UInt8]) -> CommandSpec? {
+    public static func find(_ name: [UInt8]) -> CommandSpec? {
         let parts = name.split(separator: UInt8(ascii: "|"), omittingEmptySubsequences: false)
         guard parts.count <= 2 else { return nil }
         return find(Keyword(Array(parts[0])), parts.count == 2 ? Keyword(Array(parts[1])) : nil)
     }
 
     /// Commands and subcommands in one row.
-    private static var flat: [CommandSpec] { all.flatMap { [$0] + $0.subcommands } }
+    public static var flat: [CommandSpec] { all.flatMap { [$0] + $0.subcommands } }
 
     // MARK: Info
 
@@ -135,10 +135,10 @@ extension CommandTable {
 
     private static func keys(of arguments: [[UInt8]], withAccess: Bool) -> Reply {
         let words = Array(arguments.dropFirst(2))
-        guard let container = words.first.flatMap({ find(Keyword($0), nil) }),
-            let spec = container.subcommands.isEmpty || words.count < 2
-                ? container : container.subcommand(Keyword(words[1]))
-        else { return .error("ERR Invalid command specified") }
+        guard let use = CommandUse(in: ArgumentList(words)) else {
+            return .error("ERR Invalid command specified")
+        }
+        let spec = use.spec
         guard !spec.keys.isEmpty else {
             return .error("ERR The command has no key arguments")
         }
@@ -146,33 +146,17 @@ extension CommandTable {
             return .error("ERR Invalid number of arguments specified for command")
         }
         return .array(
-            spec.keys.flatMap { keys in
-                keys.places(argumentCount: words.count).map { place in
-                    let key = Reply.bulk(words[place])
-                    guard withAccess else { return key }
-                    let access = keys.access(in: words, of: spec.id)
-                    return .array([key, .set(statuses(access.rawValue, KeyAccess.names))])
-                }
+            use.keys(in: ArgumentList(words)).map { key in
+                let name = Reply.bulk(words[key.index])
+                guard withAccess else { return name }
+                return .array([name, .set(statuses(key.access.rawValue, KeyAccess.names))])
             })
     }
 }
 
 extension CommandCategories {
-    fileprivate func isNamed(_ name: String) -> Bool {
+    /// - Parameter name: such as `@read`.
+    public func isNamed(_ name: String) -> Bool {
         Self.names.firstIndex(of: name).map { rawValue & 1 << UInt16($0) != 0 } ?? false
-    }
-}
-
-extension KeySpec {
-    /// What a command does to the key: where that depends on its other words, by these.
-    fileprivate func access(in words: [[UInt8]], of id: CommandID) -> KeyAccess {
-        guard access.contains(.variable) else { return access }
-        if id == .set {
-            let returnsOld = words.dropFirst(3).contains { Keyword($0) == .get }
-            return returnsOld ? [.readWrite, .access, .update] : [.overwrite, .update]
-        }
-        guard id == .bitField else { return access }
-        let isOnlyRead = !words.contains { ["set", "incrby"].contains(Keyword($0)) }
-        return isOnlyRead ? [.readOnly, .access] : [.readWrite, .access, .update]
     }
 }

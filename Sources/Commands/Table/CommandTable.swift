@@ -6,7 +6,8 @@ public enum CommandTable {
     /// In the order of the manual; containers hold their subcommands.
     public static let all: [CommandSpec] =
         ConnectionSpecs.all + ServerSpecs.all + GenericSpecs.all + StringSpecs.all + BitmapSpecs.all
-        + ClusterSpecs.all + TransactionSpecs.all + ToolSpecs.all + MartletSpecs.all
+        + ClusterSpecs.all + TransactionSpecs.all + ToolSpecs.all + AccessSpecs.all
+        + MartletSpecs.all
 
     /// The specification of a command or a subcommand.
     public static func spec(_ id: CommandID) -> CommandSpec { byID[Int(id.rawValue)] }

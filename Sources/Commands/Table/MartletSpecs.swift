@@ -45,7 +45,7 @@ enum MartletSpecs {
         CommandSpec(
             .dynamoCall, "dcall", arity: -4, group: .martlet, since: "0.1.0",
             flags: [.write, .noMulti],
-            categories: [.write, .slow],
+            categories: [.read, .write, .slow],
             complexity: "That of the command",
             summary: "Run a command under quorums of its own, at most once, or after a context"),
         CommandSpec(

@@ -72,38 +72,6 @@ enum ToolSpecs {
                     summary: "Show helpful text about the different subcommands"),
             ]),
         CommandSpec(
-            .acl, "acl", arity: -2, group: .server, since: "6.0.0",
-            flags: [],
-            categories: [.slow],
-            complexity: "Depends on subcommand.",
-            summary: "A container for Access List Control commands ",
-            subcommands: [
-                CommandSpec(
-                    .aclWhoAmI, "acl|whoami", arity: 2, group: .server, since: "6.0.0",
-                    flags: [.noscript, .loading, .stale],
-                    categories: [.slow],
-                    complexity: "O(1)",
-                    summary: "Return the name of the user associated to the current connection"),
-                CommandSpec(
-                    .aclList, "acl|list", arity: 2, group: .server, since: "6.0.0",
-                    flags: [.admin, .noscript, .loading, .stale],
-                    categories: [.admin, .slow, .dangerous],
-                    complexity: "O(N). Where N is the number of configured users.",
-                    summary: "List the current ACL rules in ACL config file format"),
-                CommandSpec(
-                    .aclUsers, "acl|users", arity: 2, group: .server, since: "6.0.0",
-                    flags: [.admin, .noscript, .loading, .stale],
-                    categories: [.admin, .slow, .dangerous],
-                    complexity: "O(N). Where N is the number of configured users.",
-                    summary: "List the username of all the configured ACL rules"),
-                CommandSpec(
-                    .aclHelp, "acl|help", arity: 2, group: .server, since: "6.0.0",
-                    flags: [.loading, .stale],
-                    categories: [.slow],
-                    complexity: "O(1)",
-                    summary: "Show helpful text about the different subcommands"),
-            ]),
-        CommandSpec(
             .role, "role", arity: 1, group: .server, since: "2.8.12",
             flags: [.noscript, .loading, .stale, .fast],
             categories: [.admin, .fast, .dangerous],

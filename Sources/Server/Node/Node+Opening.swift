@@ -141,13 +141,16 @@ extension Node {
             throw StartFailure(error.description)
         }
         guard let before else {
-            return .founded(by: description, clusterID: clusterID, n: n, partitions: partitions)
+            return .founded(
+                by: description, clusterID: clusterID, n: n, partitions: partitions,
+                featureLevel: .highest)
         }
         if let defect = before.keyspaces.defect(n: n) {
             throw StartFailure("the backup does not go with 'n' = \(n): \(defect)")
         }
         return .founded(
-            by: description, clusterID: clusterID, n: n, partitions: partitions, after: before)
+            by: description, clusterID: clusterID, n: n, partitions: partitions,
+            featureLevel: .highest, after: before)
     }
 
     /// A directory of the first release has no log: the member that decided alone goes on alone,

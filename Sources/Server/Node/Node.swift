@@ -86,7 +86,8 @@ public final class Node {
                 store, log, storage, descriptors, past, topology,
                 PeerAddresses(
                     own: number, at: description.addresses,
-                    seeds: configuration.join.map(\.description)), startedNs: startedNs
+                    seeds: configuration.join.map(\.description)), startedNs: startedNs,
+                access: admin.access
             ) { stopSignal.signal() }
         } catch {
             Self.abandon(storage, facts, past, log)
@@ -140,7 +141,7 @@ public final class Node {
         _ store: ConfigurationStore, _ log: Log, _ storage: RocksDBStorage,
         _ descriptors: Descriptors, _ past: Past, _ topology: Topology, _ addresses: PeerAddresses,
         startedNs: UInt64,
-        requestStop: @escaping @Sendable () -> Void
+        access: NodeAccess, requestStop: @escaping @Sendable () -> Void
     ) throws(StartFailure) -> NodeServices {
         let count = store.current.shardCount(cores: HostFacts.processorCount)
         var hosts: [ShardHost] = []
@@ -161,7 +162,7 @@ public final class Node {
         let now = Now(monotonicNs: startedNs, wallMs: SystemClock.wallMs())
         let services = NodeServices(
             configuration: store, log: log, storage: storage, descriptors: descriptors, past: past,
-            topology: topology, addresses: addresses, startedAt: now, hosts: hosts,
+            topology: topology, addresses: addresses, startedAt: now, access: access, hosts: hosts,
             mailboxes: mailboxes,
             fail: { reason in
                 log.error("the node cannot go on", ["reason": .text(reason)])
@@ -390,6 +391,7 @@ public final class Node {
         }
         for writer in services.lateWriters { writer.shutdown() }
         services.committer.shutdown()
+        services.access.audit.close()
         services.workers.shutdown()
         services.backgroundWorkers.shutdown()
         services.ingestWorker.shutdown()

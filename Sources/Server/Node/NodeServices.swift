@@ -29,6 +29,7 @@ final class NodeServices: Sendable {
     let descriptors: Descriptors
     let clients = ClientRegistry()
     let logins = LoginGuard()
+    let access: NodeAccess
     let slowlog = Slowlog()
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
@@ -58,7 +59,7 @@ final class NodeServices: Sendable {
     init(
         configuration: ConfigurationStore, log: Log, storage: any StorageEngine,
         descriptors: Descriptors, past: Past, topology: Topology, addresses: PeerAddresses,
-        startedAt: Now, hosts: [ShardHost],
+        startedAt: Now, access: NodeAccess, hosts: [ShardHost],
         mailboxes: [Mailbox<ShardMessage>], fail: @escaping @Sendable (String) -> Never,
         requestStop: @escaping @Sendable () -> Void
     ) {
@@ -77,6 +78,8 @@ final class NodeServices: Sendable {
             shards: hosts.count, topology: topology, founding: founding)
         self.addresses = addresses
         self.startedAt = startedAt
+        self.access = access
+        access.follow(topology)
         clock = SharedClock(startedAt)
         self.hosts = hosts
         self.mailboxes = mailboxes

@@ -12,6 +12,8 @@ internal import Synchronization
 /// Opening may take long: the log is read anew, other members are asked. Whoever watches over the
 /// process must see meanwhile that it lives, and how far it is.
 final class AdminPort: Sendable {
+    /// Made here because the port opens before the rest of the node.
+    let access: NodeAccess
     private let backend: Mutex<any AdminBackend>
     private let start: StartingNode
     private let server = Mutex<HTTPServer?>(nil)
@@ -21,13 +23,19 @@ final class AdminPort: Sendable {
     ) throws(StartFailure) {
         start = StartingNode(dataDirectory: store.current.dataDirectory)
         backend = Mutex(start)
+        do throws(PlatformError) {
+            access = try NodeAccess(store, log)
+        } catch {
+            throw StartFailure("'audit-log': \(error)")
+        }
         let logins = LoginGuard()
         do throws(PlatformError) {
             let server = try HTTPServer(on: socket, probes: AdminRouter.probes) {
                 [unowned self] request in
                 let backend = backend.withLock { $0 }
                 let router = AdminRouter(
-                    backend: backend, configuration: store, logins: logins, log: log)
+                    backend: backend, configuration: store, logins: logins, users: access.users,
+                    audit: access.audit, log: log)
                 return router.respond(to: request)
             }
             self.server.withLock { $0 = server }

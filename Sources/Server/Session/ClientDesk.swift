@@ -1,6 +1,8 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletLogging
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
@@ -28,6 +30,13 @@ final class ClientDesk {
     private(set) var slowlogBudget = ClientDesk.slowlogEntriesPerSecond
     private static let slowlogEntriesPerSecond = 100
 
+    /// The users as they stand now.
+    private(set) var users = UserDirectory()
+    /// This loop's clients in `MONITOR` mode.
+    var monitors: [ClientSession] = []
+    /// Whether any loop of the node has one.
+    var isMonitored = false
+
     private(set) var latencies = CommandLatencies()
     let statistics = ClientStatistics()
     var sessions = SessionTable()
@@ -54,12 +63,23 @@ final class ClientDesk {
         let us = configuration.slowlogThresholdUs
         slowNs = us < 0 ? .max : UInt64(us) * 1000
         for session in sessions.all { session.limitsChanged(configuration) }
+        updateUsers()
     }
 
     func follow(_ rules: ConsistencyRules) {
         self.rules = rules
         hasKeyspaces = rules.dependsOnKey
         rulesGeneration += 1
+        updateUsers()
+    }
+
+    private func updateUsers() {
+        let current = node.access.follow(host.topology).configured(
+            passwordDigest: configuration.password.digest,
+            isRecovering: configuration.isRecoveringACL)
+        guard current != users else { return }
+        users = current
+        for session in sessions.all { session.usersChanged() }
     }
 
     /// The current one; nil outside cluster mode.
@@ -81,17 +101,18 @@ final class ClientDesk {
 
     func noteRejected(_ command: CommandID) { latencies.noteRejection(command) }
 
-    func noteSlow(_ words: [[UInt8]], _ durationNs: UInt64, of client: ClientInfo) {
+    func noteSlow(_ words: [[UInt8]], _ durationNs: UInt64, of client: ClientInfo, user: UInt64) {
         slowlogBudget -= 1
         node.slowlog.add(
             at: Int64(loop.now.wallMs / 1000), durationUs: Int64(durationNs / 1000),
-            arguments: words, client: client.address, clientName: client.name,
+            arguments: words, client: client.address, clientName: client.name, userID: user,
             countMax: configuration.slowlogEntriesMax)
     }
 
     func secondPassed() {
         slowlogBudget = Self.slowlogEntriesPerSecond
         sessions.secondPassed()
+        if index == 0 { node.access.audit.tick() }
         statistics.secondPassed(commands: latencies.count)
     }
 }

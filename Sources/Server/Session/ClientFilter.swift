@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlatform
@@ -8,6 +9,7 @@ struct ClientFilter: Sendable {
     private var ids: [Int64] = []
     private var address: String?
     private var localAddress: String?
+    private var userID: UInt64?
     private var ageSecondsMin: UInt64?
     /// Nobody here is a replica, another master, or a subscriber.
     private var wantsNormal = true
@@ -34,7 +36,9 @@ struct ClientFilter: Sendable {
 
     /// Reads `CLIENT KILL address` and `CLIENT KILL option value…`. The new form passes `own`
     /// over unless it says SKIPME no.
-    init(killArguments arguments: [[UInt8]], own: Int64) throws(CommandFailure) {
+    init(killArguments arguments: [[UInt8]], own: Int64, users: UserDirectory)
+        throws(CommandFailure)
+    {
         if arguments.count == 3 {
             address = String(decoding: arguments[2], as: UTF8.self)
             return
@@ -43,13 +47,13 @@ struct ClientFilter: Sendable {
         var index = 2
         while index < arguments.count {
             guard index + 1 < arguments.count else { throw CommandFailure("ERR syntax error") }
-            try read(Keyword(arguments[index]), arguments[index + 1], own: own)
+            try read(Keyword(arguments[index]), arguments[index + 1], own: own, users)
             index += 2
         }
     }
 
     private mutating func read(
-        _ option: Keyword, _ value: [UInt8], own: Int64
+        _ option: Keyword, _ value: [UInt8], own: Int64, _ users: UserDirectory
     ) throws(CommandFailure) {
         let text = String(decoding: value, as: UTF8.self)
         switch option {
@@ -62,7 +66,10 @@ struct ClientFilter: Sendable {
         case "laddr": localAddress = text
         case "type": wantsNormal = try Self.isNormal(value)
         case "user":
-            guard text == "default" else { throw CommandFailure("ERR No such user '\(text)'") }
+            guard let user = users[value] else {
+                throw CommandFailure("ERR No such user '\(text)'")
+            }
+            userID = user.id
         case "maxage":
             guard let age = Int64(decimal: value), age > 0 else {
                 throw CommandFailure("ERR maxage is not an integer or out of range")
@@ -93,6 +100,7 @@ struct ClientFilter: Sendable {
         let ageSeconds = (session.desk.loop.now.monotonicNs - info.connectedNs) / 1_000_000_000
         return wantsNormal && info.id != skipped
             && (ids.isEmpty || ids.contains(info.id))
+            && (userID ?? session.user.id) == session.user.id
             && (address ?? info.address) == info.address
             && (localAddress ?? info.localAddress) == info.localAddress
             && ageSeconds >= ageSecondsMin ?? 0

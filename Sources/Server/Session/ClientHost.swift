@@ -32,6 +32,9 @@ protocol ClientHost: AnyObject {
     func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void)
     /// Drops all data of the cluster that is older than `stamp`.
     func flush(stamp: UInt64, _ patience: Patience)
+    /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome,
+    /// or the reason for the failure; it runs on any loop.
+    func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void)
 }
 
 /// What a client asks about the whole node, with the command's words.
@@ -52,6 +55,7 @@ protocol ClientServices: AnyObject, Sendable {
     var startedAt: Now { get }
     var clients: ClientRegistry { get }
     var logins: LoginGuard { get }
+    var access: NodeAccess { get }
     var slowlog: Slowlog { get }
     var addresses: PeerAddresses { get }
     /// For work that blocks.

@@ -2,12 +2,9 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlatform
 internal import MartletRESP
-internal import MartletSettings
 
 /// Commands about the connection, the server or the cluster: when they run, and who runs them.
 extension ClientSession {
-    static let authenticationRequired = "NOAUTH Authentication required."
-
     /// Takes a command that the session itself carries out.
     func begin(_ id: CommandID, _ arguments: [[UInt8]]) {
         info.lastCommand = id
@@ -49,23 +46,6 @@ extension ClientSession {
         runAlone(command.id, command.arguments)
     }
 
-    /// As in Redis, what cannot be a command at all is said to be none before the password is
-    /// asked for; the rest must not tell anything.
-    func mustAuthenticate(before invocation: MartletCommands.Invocation) -> Bool {
-        guard desk.configuration.password.isSet else {
-            // It was taken back meanwhile.
-            setAuthenticated(true)
-            return false
-        }
-        switch invocation {
-        case .session(let id, _):
-            return id != .auth && id != .hello && id != .quit && id != .reset
-        case .failure(.error(let text)):
-            return !CommandFailure.saysNoCommand(text)
-        case .failure, .key, .plan: return true
-        }
-    }
-
     // MARK: The commands
 
     /// Of commands that are not about keys.
@@ -78,6 +58,7 @@ extension ClientSession {
         pending.command = id
         spoken = arguments
         defer { spoken = [] }
+        audit(id, arguments)
         // Each may cost as much as a small command. Some are given another command, or have a bound
         // of their own.
         let hasBound = ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id)

@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletEssentials
 internal import MartletPlatform
 internal import MartletRESP
@@ -17,7 +18,9 @@ extension ClientSession {
             " qbuf=\(info.inputBytes) qbuf-free=0 argv-mem=\(pending.bytes)"
             + " multi-mem=\(transaction.queued?.memorySize ?? 0) rbs=0 rbp=0"
         let output = " obl=0 oll=\(info.outputBytes > 0 ? 1 : 0) omem=\(info.outputBytes)"
-        let all = " tot-mem=\(heldBytes) events=r cmd=\(info.commandName) user=default redir=-1"
+        let all =
+            " tot-mem=\(heldBytes) events=r cmd=\(info.commandName)"
+            + " user=\(String(decoding: user.name, as: UTF8.self)) redir=-1"
         let client =
             " resp=\(encoder.version == .three ? 3 : 2) lib-name=\(info.libraryName)"
             + " lib-ver=\(info.libraryVersion)"
@@ -26,6 +29,7 @@ extension ClientSession {
 
     private var flags: String {
         var flags = ""
+        if monitoring != .off { flags += "O" }
         if transaction.queued != nil { flags += "x" }
         if isClosing { flags += "c" }
         if info.isExemptFromEviction { flags += "e" }

@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlatform
@@ -21,6 +22,6 @@ extension ClientSession {
 
     func noteSlow(_ words: PendingReplies.Words, of command: CommandID?, _ durationNs: UInt64) {
         guard desk.slowlogBudget > 0, let words = Slowlog.words(words, of: command) else { return }
-        desk.noteSlow(words, durationNs, of: info)
+        desk.noteSlow(words, durationNs, of: info, user: user.id)
     }
 }

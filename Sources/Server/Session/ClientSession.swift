@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -39,6 +40,12 @@ final class ClientSession: StreamHandler {
     var parser: RequestParser
     var encoder = ReplyEncoder(version: .two)
     private(set) var isAuthenticated: Bool
+    /// The default user until the client authenticates as another.
+    var user: User
+    var monitoring = Monitoring.off
+    /// Whether commands go through `screen`. For an authenticated user without restrictions, on a
+    /// node without monitors, testing this flag is the whole cost of access control.
+    var isScreened = true
     var replyMode = ReplyMode.on
     /// Set by QUIT and by protocol errors: what is queued is written, then the end.
     var isClosing = false
@@ -55,7 +62,8 @@ final class ClientSession: StreamHandler {
     /// A command that waits for that.
     var held: (id: CommandID, arguments: [[UInt8]])?
     /// A command that waits for the end of `CLIENT PAUSE`.
-    private var paused: (invocation: MartletCommands.Invocation, command: CommandID?)?
+    private var paused:
+        (invocation: MartletCommands.Invocation, command: CommandID?, words: ArgumentList)?
     /// The words of a command that the session carries out itself, while it begins.
     var spoken: [[UInt8]] = []
     var transaction = SessionTransaction()
@@ -99,7 +107,8 @@ final class ClientSession: StreamHandler {
         host = desk.host
         self.dirty = dirty
         let configuration = desk.configuration
-        isAuthenticated = !configuration.password.isSet
+        user = desk.users.defaultUser
+        isAuthenticated = user.isOpen
         outputQuarter = configuration.clientOutputBytesMax / 4
         outputRoom = min(Self.repliesMax, outputQuarter)
         parser = RequestParser(limits: Self.limits(configuration, isRestricted: !isAuthenticated))
@@ -112,6 +121,7 @@ final class ClientSession: StreamHandler {
         }
         self.stream = stream
         stream.givesWay = true
+        updateScreening()
         info.address = stream.peer.description
         info.localAddress = stream.local?.description ?? ""
         if configuration.keepaliveSeconds > 0 {
@@ -134,6 +144,7 @@ final class ClientSession: StreamHandler {
     func setAuthenticated(_ isAuthenticated: Bool) {
         self.isAuthenticated = isAuthenticated
         parser.limits = Self.limits(desk.configuration, isRestricted: !isAuthenticated)
+        updateScreening()
     }
 
     /// An admin has set other limits: they count from the next command on.
@@ -282,11 +293,7 @@ final class ClientSession: StreamHandler {
         info.lastName = name
         pending.command = command
         if replyMode == .skipNext { beginSkipped() }
-        if !isAuthenticated, mustAuthenticate(before: invocation) {
-            let refusal = Reply.error(Self.authenticationRequired)
-            return command == .exec
-                ? TransactionCommands(session: self).abort(refusal) : answer(refusal)
-        }
+        if isScreened, !screen(invocation) { return }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return
         }
@@ -299,7 +306,8 @@ final class ClientSession: StreamHandler {
 
     /// Keeps the command for when the pause ends; nothing more is read until then.
     private func waitForPause(_ invocation: MartletCommands.Invocation) {
-        paused = (invocation, pending.command)
+        let words = (0..<parser.argumentCount).map { parser.argument($0) }
+        paused = (invocation, pending.command, ArgumentList(words))
         isTurnOver = true
         desk.pause.add(self)
     }
@@ -308,6 +316,10 @@ final class ClientSession: StreamHandler {
         beginTurn()
         guard let held = paused, !isClosing else { return }
         paused = nil
+        // The user's rules may have changed during the pause.
+        if let command = held.command, let refusal = refusalByRules(of: held.words) {
+            return reject(command, refusal)
+        }
         pending.command = held.command
         perform(held.invocation)
     }
@@ -409,6 +421,9 @@ final class ClientSession: StreamHandler {
             let durationNs = desk.loop.now.monotonicNs &- ready.startedNs
             let isPart = transaction.execution != nil
             write(ready.reply, ns: durationNs)
+            if case .error(let text) = ready.reply {
+                audit(failure: text, of: ready.command, ready.words)
+            }
             if ready.command == .exec { noteErrors(in: ready.reply) }
             desk.noteAnswered(ready.command, ns: durationNs, isError: ready.reply.isError)
             host.noteForeground(ns: durationNs)
@@ -441,6 +456,13 @@ final class ClientSession: StreamHandler {
             if total > Self.outputPieceMax { send() }
         }
         // Also without output: commands may have waited for this one's end.
+        markDirty()
+    }
+
+    /// Writes a message that answers no command. The bounds on unread replies apply to it.
+    func push(_ message: Reply) {
+        encoder.encode(message, into: &output)
+        if output.count > Self.outputPieceMax { send() }
         markDirty()
     }
 
@@ -535,6 +557,7 @@ final class ClientSession: StreamHandler {
         pending.abandon()
         output = ReplyOutput()
         held = nil
+        desk.removeMonitor(self)
         if paused != nil { desk.pause.remove(self) }
         paused = nil
         transaction.forget(desk.node)
@@ -571,7 +594,7 @@ final class ClientSession: StreamHandler {
         quietSeconds = activeNs == activeSeenNs ? quietSeconds + 1 : 0
         activeSeenNs = activeNs
         if configuration.idleTimeoutSeconds > 0,
-            quietSeconds >= configuration.idleTimeoutSeconds, pending.isEmpty
+            quietSeconds >= configuration.idleTimeoutSeconds, pending.isEmpty, monitoring == .off
         {
             desk.node.log.info("closed an idle client", ["client": .text(info.address)])
             return close()

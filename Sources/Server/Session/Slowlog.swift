@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletRESP
 internal import Synchronization
@@ -13,6 +14,7 @@ final class Slowlog: Sendable {
         let arguments: [[UInt8]]
         let client: String
         let clientName: String
+        let userID: UInt64
     }
 
     /// As in Redis: words shown of a command, and bytes shown of a word.
@@ -28,12 +30,12 @@ final class Slowlog: Sendable {
 
     func add(
         at: Int64, durationUs: Int64, arguments: [[UInt8]], client: String, clientName: String,
-        countMax: Int
+        userID: UInt64, countMax: Int
     ) {
         state.withLock { state in
             let entry = SlowCommand(
                 id: state.nextID, at: at, durationUs: durationUs, arguments: arguments,
-                client: client, clientName: clientName)
+                client: client, clientName: clientName, userID: userID)
             state.nextID += 1
             state.entries.append(entry)
             if state.entries.count > countMax {
@@ -43,8 +45,13 @@ final class Slowlog: Sendable {
     }
 
     /// The newest entries, newest first.
-    func newest(_ count: Int) -> [SlowCommand] {
-        state.withLock { $0.entries.suffix(count).reversed() }
+    ///
+    /// - Parameter userID: only those of this user; nil for all.
+    func newest(_ count: Int, of userID: UInt64?) -> [SlowCommand] {
+        state.withLock { state in
+            let shown = state.entries.reversed().lazy.filter { $0.userID == userID ?? $0.userID }
+            return Array(shown.prefix(count))
+        }
     }
 
     var count: Int { state.withLock { $0.entries.count } }
@@ -65,7 +72,9 @@ extension Slowlog {
             if command == .auth || command == .hello {
                 nil
             } else if command == .configSet {
-                [list[0], list[1], Array("(redacted)".utf8)]
+                [list[0], list[1], Redaction.placeholder]
+            } else if let command, Redaction.applies(to: command) {
+                cut(Redaction.redact(list, of: command)).map(shown)
             } else {
                 cut(list).map(shown)
             }

@@ -41,6 +41,23 @@ struct TransactionExecution {
     private(set) var versions: [SlotTransaction.Watch]?
     /// What the answer is counted for: its parts are no commands of the client.
     var command: CommandID?
+    /// The `EXEC` as the client wrote it; empty for a `WATCH`.
+    var words: [[UInt8]] = []
+    /// Errors for queued commands that were left out, ascending by their index in the queue.
+    var denials: [(index: Int, reply: Reply)] = []
+
+    /// The result, with the denials in their places.
+    var reply: Reply? {
+        guard !denials.isEmpty, case .array(let replies) = result else { return result }
+        var rest = replies[...]
+        var all: [Reply] = []
+        for denial in denials {
+            let count = denial.index - all.count
+            all += rest.prefix(count) + [denial.reply]
+            rest = rest.dropFirst(count)
+        }
+        return .array(all + rest)
+    }
 
     init(_ commands: [QueuedTransaction.Command], size: Int, _ script: TransactionScript) {
         self.commands = commands

@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletLogging
@@ -17,8 +18,6 @@ struct AuthenticationCommands: CommandHandler {
     /// How long a wrong password keeps its connection from going on. A guesser gets four tries a
     /// second from each connection; somebody who mistyped does not notice.
     private static let failedAuthenticationMs: UInt64 = 250
-    /// The only user there is.
-    private static let userName = Array("default".utf8)
 
     private static let wrongPassword =
         "WRONGPASS invalid username-password pair or user is disabled."
@@ -26,35 +25,37 @@ struct AuthenticationCommands: CommandHandler {
     private func authenticate(_ arguments: [[UInt8]]) {
         switch arguments.count {
         case 2:
-            guard desk.configuration.password.isSet else {
+            guard !desk.users.defaultUser.acceptsAnyPassword else {
                 return answer(
                     .error(
                         "ERR AUTH <password> called without any password configured for the "
                             + "default user. Are you sure your configuration is correct?"))
             }
-            admit(Self.userName, arguments[1]) { answer(.ok) }
+            admit(User.defaultName, arguments[1]) { answer(.ok) }
         case 3: admit(arguments[1], arguments[2]) { answer(.ok) }
         default: answer(.error("ERR syntax error"))
         }
     }
 
     /// Goes on with `next` when the pair is right; else answers, and not at once.
-    ///
-    /// Without a password the user `default` needs none, as in Redis, and any is right.
-    private func admit(_ user: [UInt8], _ password: [UInt8], next: () -> Void) {
-        let configured = desk.configuration.password
+    private func admit(_ name: [UInt8], _ password: [UInt8], next: () -> Void) {
+        let user = desk.users[name]
         let logins = desk.node.logins
         let nowNs = desk.loop.now.monotonicNs
-        if configured.isSet, let seconds = logins.pauseSeconds(for: info.address, nowNs: nowNs) {
+        if user?.isOpen != true, let seconds = logins.pauseSeconds(for: info.address, nowNs: nowNs)
+        {
+            session.noteFailedLogin(of: name, isThrottled: true)
             return refuse(
                 "ERR too many wrong passwords came from this address: try again in \(seconds) s")
         }
-        let isRight = !configured.isSet || configured.matches(password)
-        guard isRight, user == Self.userName else {
-            let ms = logins.noteWrong(password, from: info.address, nowNs: nowNs)
+        let digest = Cryptography.sha256(password)
+        guard let user, user.isOpen || user.hasPassword(digest: digest) else {
+            session.noteFailedLogin(of: name, isThrottled: false)
+            // The same password for another user is another guess.
+            let ms = logins.noteWrong(name + digest, from: info.address, nowNs: nowNs)
             return refuse(Self.wrongPassword, afterMs: ms)
         }
-        session.setAuthenticated(true)
+        session.logIn(as: user)
         next()
     }
 

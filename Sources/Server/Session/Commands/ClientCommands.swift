@@ -79,7 +79,7 @@ struct ClientCommands: CommandHandler {
     func killClients(_ arguments: [[UInt8]]) {
         let filter: ClientFilter
         do throws(CommandFailure) {
-            filter = try ClientFilter(killArguments: arguments, own: info.id)
+            filter = try ClientFilter(killArguments: arguments, own: info.id, users: desk.users)
         } catch {
             return answer(.error(error.text))
         }

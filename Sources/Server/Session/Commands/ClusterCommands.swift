@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -22,7 +23,7 @@ struct ClusterCommands: CommandHandler {
         .clusterMyShardID: { group, _ in group.answer(group.ownID) },
         .clusterKeySlot: { $0.answer(.integer(Int64(MartletHashSlots.slot(of: $1[2])))) },
         .clusterCountKeysInSlot: { $0.askSlot(.clusterCountKeysInSlot, $1) },
-        .clusterGetKeysInSlot: { $0.askSlot(.clusterGetKeysInSlot, $1) },
+        .clusterGetKeysInSlot: { $0.listKeysInSlot($1) },
         .clusterReplicas: { $0.listReplicas($1[2]) },
         .clusterSlaves: { $0.listReplicas($1[2]) },
         .clusterLinks: { group, _ in group.answer(group.view.linksReply) },
@@ -43,11 +44,28 @@ struct ClusterCommands: CommandHandler {
         answer(.array(replicas.map { .bulk(view.line(of: $0)) }))
     }
 
+    private func listKeysInSlot(_ arguments: [[UInt8]]) {
+        guard let filter = session.user.keyFilter(for: .clusterGetKeysInSlot),
+            let count = Int64(decimal: arguments[3]), count > 0
+        else { return askSlot(.clusterGetKeysInSlot, arguments) }
+        // The count applies to the keys that the user may read, wherever in the slot they are.
+        askSlot(.clusterGetKeysInSlot, Array(arguments[..<3]) + [Array("\(Int32.max)".utf8)]) {
+            reply in
+            guard case .array(let keys) = reply else { return reply }
+            let shown = keys.filter {
+                if case .bulk(let key) = $0 { filter.shows(key) } else { false }
+            }
+            return .array(Array(shown.prefix(Int(count))))
+        }
+    }
+
     /// The slot's keys, from one of its replicas.
-    private func askSlot(_ command: CommandID, _ arguments: [[UInt8]]) {
+    private func askSlot(
+        _ command: CommandID, _ arguments: [[UInt8]], _ edit: @escaping (Reply) -> Reply = { $0 }
+    ) {
         let sequence = deferReply()
         desk.host.keyReader.readSlot(command, arguments, isForwarded: false) { [weak session] in
-            session?.complete(sequence, $0)
+            session?.complete(sequence, edit($0))
         }
     }
 

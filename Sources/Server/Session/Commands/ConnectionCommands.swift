@@ -2,7 +2,6 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletRESP
-internal import MartletSettings
 
 /// What a client says about its own connection.
 struct ConnectionCommands: CommandHandler {
@@ -64,7 +63,7 @@ struct ConnectionCommands: CommandHandler {
         info.isExemptFromEviction = false
         info.leavesUseUnchanged = false
         session.quorums.wanted = ConsistencyOverride()
-        session.setAuthenticated(!desk.configuration.password.isSet)
+        session.logOut()
         answer(.simple("RESET"))
     }
 

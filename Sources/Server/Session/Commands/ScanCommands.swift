@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -10,7 +11,8 @@ internal import MartletSettings
 /// DBSIZE. `KeyWalk` says what is read for each.
 ///
 /// In cluster mode they cover the slots of which this node is the master, because cluster clients
-/// combine the answers of all masters. Behind `DGLOBAL` they always cover all slots.
+/// combine the answers of all masters. Behind `DGLOBAL` they always cover all slots. They show
+/// only keys that the user may read.
 struct ScanCommands: CommandHandler {
     let session: ClientSession
 
@@ -65,20 +67,22 @@ struct ScanCommands: CommandHandler {
         }
         let begins = request.cursor == 0
         if begins, isStale(map, beginsScan: true) { return answer(Self.staleMap) }
-        begin(.page(scan), within: map.map { session.slotMap.positions($0, beginsScan: begins) })
+        begin(
+            .scan, .page(scan),
+            within: map.map { session.slotMap.positions($0, beginsScan: begins) })
     }
 
     private func listKeys(_ arguments: [[UInt8]], _ map: SlotMap?) {
         let glob = Glob(arguments[1])
         guard glob.isBounded else { return answer(.error(Glob.tooLong.text)) }
         begin(
-            .list(matching: glob, bytesMax: desk.configuration.clientOutputBytesMax),
+            .keys, .list(matching: glob, bytesMax: desk.configuration.clientOutputBytesMax),
             within: map?.own)
     }
 
     private func pickRandomKey(_ map: SlotMap?) {
         var random = SeededRandom.fromSystem()
-        begin(.first(from: Position(rawValue: random.next())), within: map?.own)
+        begin(.randomKey, .first(from: Position(rawValue: random.next())), within: map?.own)
     }
 
     /// One walk, which many closures go on with: what it has found is not copied.
@@ -86,26 +90,39 @@ struct ScanCommands: CommandHandler {
         var walk: KeyWalk
         /// Nil for all positions.
         let runs: [ClosedRange<Position>]?
+        /// Nil for all keys.
+        let filter: KeyFilter?
         let sequence: UInt32
 
-        init(_ walk: KeyWalk, _ runs: [ClosedRange<Position>]?, _ sequence: UInt32) {
+        init(
+            _ walk: KeyWalk, _ runs: [ClosedRange<Position>]?, _ filter: KeyFilter?,
+            _ sequence: UInt32
+        ) {
+            self.filter = filter
             self.walk = walk
             self.runs = runs
             self.sequence = sequence
         }
     }
 
-    private func begin(_ walk: KeyWalk, within runs: [ClosedRange<Position>]?) {
-        carryOut(walk.first, of: Walking(walk, runs, deferReply()))
+    private func begin(_ id: CommandID, _ walk: KeyWalk, within runs: [ClosedRange<Position>]?) {
+        carryOut(walk.first, of: Walking(walk, runs, session.user.keyFilter(for: id), deferReply()))
     }
 
     private func carryOut(_ step: KeyWalk.Step, of walking: Walking) {
         switch step {
         case .end(let reply): complete(walking.sequence, reply)
-        case .read(let scan):
+        case .read(var scan):
+            // Any number of keys may be filtered out.
+            if walking.filter != nil { scan.keysMax = .max }
             desk.host.keyReader.read(scan, within: walking.runs, consistency) { answer in
                 // Nobody listens any more.
                 guard !session.isGone else { return }
+                var answer = answer
+                if let filter = walking.filter, case .page(var page) = answer {
+                    page.keys.removeAll { !filter.shows($0) }
+                    answer = .page(page)
+                }
                 carryOut(walking.walk.notePage(answer), of: walking)
             }
         }

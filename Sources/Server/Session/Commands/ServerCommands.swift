@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -59,7 +60,9 @@ struct ServerCommands: CommandHandler {
             else { return answer(.error("ERR count should be greater than or equal to -1")) }
             count = wanted < 0 ? .max : Int(wanted)
         }
-        answer(.array(desk.node.slowlog.newest(count).map(Self.describe)))
+        // Entries are truncated, so their keys cannot be matched against patterns.
+        let only = session.user.keyFilter(for: .slowlogGet) == nil ? nil : session.user.id
+        answer(.array(desk.node.slowlog.newest(count, of: only).map(Self.describe)))
     }
 
     private static func describe(_ entry: Slowlog.SlowCommand) -> Reply {

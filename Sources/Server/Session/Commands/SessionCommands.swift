@@ -15,6 +15,7 @@ enum SessionCommands {
                 handlers[Int(id.rawValue)] = { handler(Group(session: $0), $1) }
             }
         }
+        add(AccessCommands.self)
         add(AuthenticationCommands.self)
         add(ClientCommands.self)
         add(ClusterCommands.self)
@@ -42,7 +43,7 @@ enum SessionCommands {
     static func runsAlone(_ id: CommandID) -> Bool { alone.contains(id) }
 
     private static let alone: Set<CommandID> = [
-        .auth, .hello, .reset, .clientReply, .shutdown,
+        .auth, .hello, .reset, .clientReply, .shutdown, .aclSetUser, .aclDeleteUser, .monitor,
         .flushAll, .flushDB, .dbSize, .keys, .scan, .randomKey, .dynamoGlobal,
         .clusterCountKeysInSlot, .clusterGetKeysInSlot, .info, .clientList,
         .exec, .watch, .wait,

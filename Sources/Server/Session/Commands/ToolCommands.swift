@@ -6,8 +6,8 @@ internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings
 
-/// What tools ask of every Redis: the answers of a server that has no modules, functions, channels
-/// and users of its own.
+/// What tools ask of every Redis: the answers of a server that has no modules, functions or
+/// channels.
 struct ToolCommands: CommandHandler {
     let session: ClientSession
 
@@ -21,9 +21,6 @@ struct ToolCommands: CommandHandler {
             }
         },
         .moduleList: { group, _ in group.answer(.array([])) },
-        .aclWhoAmI: { group, _ in group.answer(.bulk("default")) },
-        .aclUsers: { group, _ in group.answer(.array([.bulk("default")])) },
-        .aclList: { group, _ in group.answer(.array([.bulk(group.userLine)])) },
         .role: { group, _ in group.answer(.array([.bulk("master"), .integer(0), .array([])])) },
         .wait: { $0.countReplicas($1) },
         .lastSave: { group, _ in
@@ -37,12 +34,6 @@ struct ToolCommands: CommandHandler {
             group.answer(.array(arguments.dropFirst(2).flatMap { [.bulk($0), .integer(0)] }))
         },
     ]
-
-    /// One user, who may do everything; a password is not shown, not even as a hash.
-    private var userLine: String {
-        let password = desk.configuration.password.isSet ? "" : "nopass "
-        return "user default on \(password)~* &* +@all"
-    }
 
     // MARK: MEMORY
 

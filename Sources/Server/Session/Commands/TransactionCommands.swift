@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -17,7 +18,7 @@ struct TransactionCommands: CommandHandler {
     static let handlers: Handlers = [
         .multi: { group, _ in group.open() },
         .discard: { group, _ in group.discard() },
-        .exec: { group, _ in group.execute() },
+        .exec: { $0.execute($1) },
         .watch: { $0.watch(Array($1.dropFirst())) },
         .unwatch: { group, _ in group.unwatch() },
     ]
@@ -48,7 +49,7 @@ struct TransactionCommands: CommandHandler {
 
     // MARK: Between MULTI and EXEC
 
-    private static let carriedOutAtOnce: [CommandID] = [
+    static let carriedOutAtOnce: [CommandID] = [
         .exec, .discard, .multi, .watch, .quit, .reset,
     ]
 
@@ -102,7 +103,8 @@ struct TransactionCommands: CommandHandler {
         answer(.error("EXECABORT Transaction discarded because of: \(reason)"))
     }
 
-    private func refuseQueued(_ reply: Reply) {
+    /// Rejects a command, and with it the transaction, if one is open.
+    func refuseQueued(_ reply: Reply) {
         answer(state.queued?.refuse(reply) ?? reply)
     }
 
@@ -137,7 +139,7 @@ struct TransactionCommands: CommandHandler {
 
     // MARK: EXEC
 
-    private func execute() {
+    private func execute(_ words: [[UInt8]]) {
         guard let queued = state.queued else {
             return answer(.error("ERR EXEC without MULTI"))
         }
@@ -148,9 +150,11 @@ struct TransactionCommands: CommandHandler {
                 .error("EXECABORT Transaction discarded because of previous errors."))
         }
         let slots = watched.map { Position(of: $0.key).slot }
-        let commands = queued.commands
+        let (commands, denials) = permitted(queued.commands)
         let script = TransactionScript(count: commands.count, watched: slots) { commands[$0].slot }
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
+        state.execution?.denials = denials
+        state.execution?.words = words
         leaveCommand()
         if script.isOneSlot {
             begin(Array(commands.indices), watches: watched, .whole)
@@ -163,12 +167,42 @@ struct TransactionCommands: CommandHandler {
         goOn()
     }
 
+    /// Checks permissions again, since they may have changed after a command was queued. As in
+    /// Redis, a command that is denied now gets an error and the others run.
+    private func permitted(
+        _ queued: [QueuedTransaction.Command]
+    ) -> ([QueuedTransaction.Command], denials: [(index: Int, reply: Reply)]) {
+        guard !session.user.isUnrestricted else { return (queued, []) }
+        var commands: [QueuedTransaction.Command] = []
+        var denials: [(index: Int, reply: Reply)] = []
+        for (index, command) in queued.enumerated() {
+            if let denial = session.user.denial(of: ArgumentList(command.words)) {
+                session.note(denial, isInTransaction: true)
+                denials.append((index, denial.replyInTransaction))
+            } else {
+                commands.append(command)
+            }
+        }
+        return (commands, denials)
+    }
+
+    /// Shows monitors the commands that an `EXEC` has run, followed by the `EXEC`.
+    private func publish(_ execution: TransactionExecution) {
+        if case .array = execution.result {
+            for command in execution.commands {
+                desk.publish(ArgumentList(command.words), of: session)
+            }
+        }
+        desk.publish(ArgumentList(execution.words), of: session)
+    }
+
     /// Once all that was begun is answered: begins the next step, or answers the client.
     func goOn() {
         while session.pending.isEmpty, var running = state.execution {
-            if let reply = running.result {
+            if let reply = running.reply {
                 state.execution = nil
                 session.noteSlow(running)
+                if desk.isMonitored { publish(running) }
                 session.pending.command = running.command
                 if let versions = running.versions { state.watches += versions }
                 if running.commands.count >= QueuedTransaction.largeMin {

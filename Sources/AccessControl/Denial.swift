@@ -1,0 +1,61 @@
+public import MartletCommands
+public import MartletRESP
+
+/// Why a user may not run a command. The texts are those of Redis 7.0.
+public enum Denial: Sendable, Equatable {
+    case command(CommandID)
+    /// The first key that is not allowed, and its index among the arguments.
+    case key([UInt8], index: Int)
+
+    /// The `reason` of an entry of `ACL LOG`.
+    public var reason: String {
+        switch self {
+        case .command: "command"
+        case .key: "key"
+        }
+    }
+
+    /// The name of the command, or the key.
+    public var object: [UInt8] {
+        switch self {
+        case .command(let id): [UInt8](CommandTable.spec(id).name)
+        case .key(let key, _): key
+        }
+    }
+
+    public var reply: Reply {
+        let action =
+            switch self {
+            case .command: "run the '\(object.text)' command"
+            case .key: "access one of the keys used as arguments"
+            }
+        return .error("NOPERM this user has no permissions to \(action)")
+    }
+
+    /// For a command that was allowed when it was queued.
+    public var replyInTransaction: Reply {
+        let action =
+            switch self {
+            case .command: "execute the command or subcommand"
+            case .key: "touch the specified keys"
+            }
+        return .error(
+            "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
+                + "EXEC call. This command is no longer allowed for the following reason: "
+                + "no permission to \(action)")
+    }
+
+    public var replyToDryRun: Reply {
+        let verb = if case .command = self { "run" } else { "access" }
+        let head = [UInt8]("This user has no permissions to \(verb) the '")
+        return .bulk(head + object + [UInt8]("' \(reason)"))
+    }
+
+    /// Of the denials by several selectors, the one that got furthest is reported.
+    var progress: Int {
+        switch self {
+        case .command: -1
+        case .key(_, let index): index
+        }
+    }
+}

@@ -1,0 +1,79 @@
+public import MartletCommands
+public import MartletRESP
+
+/// An ACL user: how it authenticates, and what it may do.
+///
+/// Permissions follow from the categories and key specifications of the command table. Nothing here
+/// knows single commands.
+public struct User: Sendable {
+    public static let defaultName = [UInt8]("default")
+
+    public let name: [UInt8]
+    /// Unique in the cluster and never reused, unlike the name. 0 for the default user.
+    public internal(set) var id: UInt64 = 0
+    public internal(set) var isEnabled = false
+    /// `nopass`.
+    public internal(set) var acceptsAnyPassword = false
+    /// SHA-256 digests in hexadecimal.
+    var passwordHashes: [[UInt8]] = []
+    /// `sanitize-payload` or `skip-sanitize-payload`. Only reported: `RESTORE` always validates.
+    var payloadFlag: String?
+    /// The root selector, followed by those in parentheses.
+    var selectors = [Selector()]
+
+    /// A new user is disabled and may do nothing.
+    init(name: [UInt8]) { self.name = name }
+
+    // MARK: Authentication
+
+    /// Whether anybody can authenticate as this user.
+    public var isOpen: Bool { isEnabled && acceptsAnyPassword }
+
+    /// Whether the user is enabled and has a password with this SHA-256 digest. The time taken does
+    /// not depend on where, or whether, the digests differ.
+    public func hasPassword(digest: [UInt8]) -> Bool {
+        let candidate = digest.hexadecimal
+        var matches = 0
+        for hash in passwordHashes where hash.count == candidate.count {
+            let difference = zip(hash, candidate).reduce(0) { $0 | ($1.0 ^ $1.1) }
+            matches += difference == 0 ? 1 : 0
+        }
+        return matches > 0 && isEnabled
+    }
+
+    // MARK: Permissions
+
+    /// Whether `denial(of:)` is nil for every request, so that it need not be called.
+    public var isUnrestricted: Bool {
+        selectors.contains { $0.commands.allowsAll && $0.keys.allowsAll }
+    }
+
+    /// Whether the user may run a command, given suitable keys.
+    public func mayRun(_ command: CommandID) -> Bool {
+        selectors.contains { $0.commands.allows(command) }
+    }
+
+    /// Checks a request. `DCALL` and `DGLOBAL` also need permission for the command that they run.
+    public func denial(of arguments: some RequestArguments) -> Denial? {
+        for use in CommandUse.all(in: arguments) {
+            if let denial = denial(of: use, in: arguments) { return denial }
+        }
+        return nil
+    }
+
+    private func denial(of use: CommandUse, in arguments: some RequestArguments) -> Denial? {
+        var furthest = Denial.command(use.spec.id)
+        for selector in selectors {
+            guard let denial = selector.denial(of: use, in: arguments) else { return nil }
+            if denial.progress > furthest.progress { furthest = denial }
+        }
+        return furthest
+    }
+
+    /// The keys that `command` may reveal: those that a selector which allows it can read. Nil if
+    /// that is all keys.
+    public func keyFilter(for command: CommandID) -> KeyFilter? {
+        let globs = selectors.filter { $0.commands.allows(command) }.flatMap(\.keys.readable)
+        return globs.contains(where: \.matchesAll) ? nil : KeyFilter(globs: globs)
+    }
+}

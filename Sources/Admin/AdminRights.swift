@@ -1,0 +1,31 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletRESP
+
+/// What a user may do at the admin port. It follows from the commands that the user may run, so the
+/// port gives nobody what the ACL rules withhold.
+enum AdminRights {
+    /// Why the user may not make the request; nil if it may.
+    static func refusal(of request: HTTPRequest, by user: User) -> String? {
+        let hasFullAccess = user.mayRun(.configSet) && user.mayRun(.shutdown)
+        guard request.isReadOnly else {
+            return hasFullAccess ? nil : "this user may not change anything: it needs '+@admin'"
+        }
+        guard hasFullAccess || user.mayRun(.info) else {
+            return "this user may not use the admin API: it needs '+info' or '+@admin'"
+        }
+        if request.path == "/v1/config", !user.mayRun(.configGet) {
+            return "this user may not read settings: it needs '+config|get'"
+        }
+        if request.path == "/v1/explain", let key = request.parameter("key"),
+            user.denial(of: ArgumentList([Array("DGET".utf8), key])) != nil
+        {
+            return "this user may not read this key: it needs '+dget' and a pattern for the key"
+        }
+        return nil
+    }
+}
+
+extension HTTPRequest {
+    var isReadOnly: Bool { method == "GET" || method == "HEAD" }
+}

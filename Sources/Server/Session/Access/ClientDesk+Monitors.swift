@@ -1,0 +1,71 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRESP
+
+// `MONITOR`. While a node has no monitor, no session looks at any of this: see `isScreened`.
+
+extension ClientDesk {
+    /// Answers OK once every loop publishes its commands, and shows them from then on.
+    func addMonitor(_ session: ClientSession, reply number: UInt64) {
+        session.monitoring = .starting
+        monitors.append(session)
+        node.access.monitors.subscribe(index)
+        session.updateScreening()
+        node.gather(origin: index, { $0.updateMonitored() }) { desk, _ in
+            guard desk.sessions.isWaiting(for: number) else { return }
+            desk.sessions.session(of: RequestNumber(rawValue: number))?.monitoring = .on
+            desk.sessions.complete(number, .ok)
+        }
+    }
+
+    func removeMonitor(_ session: ClientSession) {
+        guard session.monitoring != .off else { return }
+        session.monitoring = .off
+        session.updateScreening()
+        monitors.removeAll { $0 === session }
+        guard monitors.isEmpty else { return }
+        node.access.monitors.unsubscribe(index)
+        for loop in 0..<node.shardCount { node.onDesk(loop) { $0.updateMonitored() } }
+    }
+
+    private func updateMonitored() {
+        let hasSubscribers = node.access.monitors.hasSubscribers
+        guard hasSubscribers != isMonitored else { return }
+        isMonitored = hasSubscribers
+        for session in sessions.all { session.updateScreening() }
+    }
+
+    /// Shows a command to the monitors of all loops.
+    func publish(_ arguments: some RequestArguments, of session: ClientSession) {
+        // A client of a Unix domain socket has the socket's path and port 0.
+        let peer = session.stream?.peer
+        let client = peer?.port == 0 ? "unix:\(peer?.host ?? "")" : session.info.address
+        guard
+            let event = MonitorEvent(
+                arguments, by: session.user, client: client, wallUs: SystemClock.wallUs())
+        else { return }
+        for loop in node.access.monitors.publish(event) {
+            node.onDesk(loop) { $0.feedMonitors() }
+        }
+    }
+
+    private func feedMonitors() {
+        let inbox = node.access.monitors.take(index)
+        for session in monitors where session.monitoring == .on {
+            guard !inbox.hasOverflowed else {
+                node.log.warn(
+                    "closed a monitor: commands arrive faster than they can be shown",
+                    ["client": .text(session.info.address)])
+                session.close()
+                continue
+            }
+            let filter = session.user.keyFilter(for: .monitor)
+            for event in inbox.events
+            where !session.isClosing && event.isShown(to: session.user, filter: filter) {
+                session.push(.simple(event.line))
+            }
+        }
+    }
+}

@@ -1,0 +1,151 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSettings
+internal import Synchronization
+
+/// Authentication and permissions of a connection.
+extension ClientSession {
+    enum Monitoring { case off, starting, on }
+
+    /// Authenticates the connection as `user`.
+    func logIn(as user: User) {
+        self.user = user
+        setAuthenticated(true)
+        if monitoring != .off, !user.mayRun(.monitor) { desk.removeMonitor(self) }
+    }
+
+    /// Makes the connection the default user's, as a new one is.
+    func logOut() {
+        desk.removeMonitor(self)
+        user = desk.users.defaultUser
+        setAuthenticated(user.isOpen)
+    }
+
+    /// Applies changed rules from the next command on. As in Redis, disabling a user or changing
+    /// its passwords leaves its connections open.
+    func usersChanged() {
+        guard let current = desk.users[user.name], current.id == user.id,
+            monitoring == .off || current.mayRun(.monitor)
+        else {
+            // Commands in flight are still answered, such as the one that deleted the user.
+            isClosing = true
+            if pending.isEmpty { finish() }
+            return
+        }
+        user = current
+        updateScreening()
+    }
+
+    func updateScreening() {
+        isScreened =
+            !isAuthenticated || !user.isUnrestricted || desk.isMonitored || monitoring != .off
+    }
+
+    /// Checks the command that is in the parser, and shows it to monitors.
+    ///
+    /// - Returns: false if the command was rejected, and has been answered.
+    @inline(never)
+    func screen(_ invocation: MartletCommands.Invocation) -> Bool {
+        // As in Redis, what is no command at all is reported as such before anything else.
+        if case .failure(.error(let text)) = invocation, CommandFailure.saysNoCommand(text) {
+            return true
+        }
+        guard let command = pending.command else { return true }
+        if let refusal = refusal(of: command) {
+            reject(command, refusal)
+            return false
+        }
+        // The commands of a transaction are shown when it has run.
+        let isDeferred =
+            transaction.queued != nil
+            && (command == .exec || !TransactionCommands.carriedOutAtOnce.contains(command))
+        if desk.isMonitored, !isDeferred { desk.publish(parser, of: self) }
+        return true
+    }
+
+    private func refusal(of command: CommandID) -> Reply? {
+        // The default user may have lost its password since the client connected.
+        if !isAuthenticated, user.isOpen { setAuthenticated(true) }
+        guard isAuthenticated || CommandTable.spec(command).flags.contains(.noAuth) else {
+            return .error("NOAUTH Authentication required.")
+        }
+        if let refusal = refusalByRules(of: parser) { return refusal }
+        if monitoring != .off,
+            !CommandTable.spec(command).flags.isDisjoint(with: [.write, .readonly])
+        {
+            return .error("ERR Replica can't interact with the keyspace")
+        }
+        return nil
+    }
+
+    /// Also logs the denial.
+    func refusalByRules(of arguments: some RequestArguments) -> Reply? {
+        guard !user.isUnrestricted, let denial = user.denial(of: arguments) else { return nil }
+        note(denial, isInTransaction: transaction.queued != nil)
+        return denial.reply
+    }
+
+    func reject(_ command: CommandID, _ refusal: Reply) {
+        desk.noteRejected(command)
+        pending.command = nil
+        let transactions = TransactionCommands(session: self)
+        if command == .exec {
+            transactions.abort(refusal)
+        } else {
+            transactions.refuseQueued(refusal)
+        }
+    }
+
+    // MARK: ACL LOG and the audit log
+
+    func note(_ denial: Denial, isInTransaction: Bool) {
+        log(DenialLog.Event(denial, of: user, isInTransaction: isInTransaction))
+        desk.node.access.audit.record(
+            .denied, user: user.name, client: info.address,
+            ["reason": .text(denial.reason), "object": .bytes(denial.object)])
+    }
+
+    func noteFailedLogin(of name: [UInt8], isThrottled: Bool) {
+        log(DenialLog.Event(failedLoginOf: name, isInTransaction: transaction.execution != nil))
+        desk.node.access.audit.record(
+            .loginFailed, user: name, client: info.address,
+            ["protocol": "resp", "throttled": .bool(isThrottled)])
+    }
+
+    private func log(_ event: DenialLog.Event) {
+        let (client, nowMs) = (listLine, desk.loop.now.monotonicNs / 1_000_000)
+        let countMax = desk.configuration.aclLogEntriesMax
+        desk.node.access.denials.withLock {
+            $0.add(event, client: client, nowMs: nowMs, countMax: countMax)
+        }
+    }
+
+    /// Records an administrative command before it runs: it may end the connection or the process.
+    func audit(_ command: CommandID, _ arguments: [[UInt8]]) {
+        guard AuditedCommands.includes(command, arguments) else { return }
+        desk.node.access.audit.record(
+            .command, user: user.name, client: info.address,
+            [
+                "command": .text(CommandTable.spec(command).name),
+                "arguments": AuditedCommands.describe(arguments, of: command),
+            ])
+    }
+
+    /// Records only the error's code, since its text may repeat an argument.
+    @inline(never)
+    func audit(failure text: String, of command: CommandID?, _ words: PendingReplies.Words) {
+        guard let command, case .list(let arguments) = words,
+            AuditedCommands.includes(command, arguments)
+        else { return }
+        desk.node.access.audit.record(
+            .commandFailed, user: user.name, client: info.address,
+            [
+                "command": .text(CommandTable.spec(command).name),
+                "error": .text(String(text.prefix { $0 != " " })),
+            ])
+    }
+}

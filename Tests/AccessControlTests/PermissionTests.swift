@@ -1,0 +1,116 @@
+import MartletAccessControl
+import MartletCommands
+import MartletRESP
+import Testing
+
+@Suite struct PermissionTests {
+    /// A request for the command in which every argument is `argument`.
+    private func sample(_ spec: CommandSpec, _ argument: String) -> [[UInt8]] {
+        let name = spec.name.split(separator: "|").map { Array($0.utf8) }
+        let count = spec.subcommands.isEmpty ? abs(spec.arity) - name.count : 0
+        return name + Array(repeating: bytes(argument), count: count)
+    }
+
+    @Test func `every command is allowed and denied by its name and by each of its categories`()
+        throws
+    {
+        let (nothing, everything) = (try user("~*"), try user("~* +@all"))
+        let byCategory = try CommandCategory.names.map {
+            (name: "@" + $0, plus: try user("~* +@\($0)"), minus: try user("~* +@all -@\($0)"))
+        }
+        for spec in CommandTable.flat {
+            let request = ArgumentList(sample(spec, "k"))
+            let denial: Denial? = spec.flags.contains(.noAuth) ? nil : .command(spec.id)
+            #expect(nothing.denial(of: request) == denial)
+            #expect(everything.denial(of: request) == nil)
+            #expect(try user("~* +\(spec.name)").denial(of: request) == nil)
+            #expect(try user("~* +@all -\(spec.name)").denial(of: request) == denial)
+            let named = byCategory.count { spec.categories.isNamed($0.name) }
+            #expect(named > 0 && named == spec.categories.rawValue.nonzeroBitCount, "\(spec.name)")
+            for (name, plus, minus) in byCategory {
+                let isMember = spec.categories.isNamed(name)
+                #expect(plus.denial(of: request) == (isMember ? nil : denial))
+                #expect(minus.denial(of: request) == (isMember ? denial : nil))
+            }
+        }
+    }
+
+    @Test func `every key of every command is checked, also behind DCALL`() throws {
+        let (owner, reader) = (try user("+@all ~own"), try user("+@all %R~own"))
+        let writer = try user("+@all %W~own")
+        for spec in CommandTable.flat where !spec.keys.isEmpty {
+            for prefix in [[], words("DCALL DO"), words("DCALL ONCE do UNTIL 1 DO")] {
+                let request = prefix + sample(spec, "own")
+                #expect(owner.denial(of: ArgumentList(request)) == nil)
+                for keys in spec.keys {
+                    var foreign = request
+                    let index = prefix.count + keys.first
+                    foreign[index] = bytes("other")
+                    #expect(
+                        owner.denial(of: ArgumentList(foreign))
+                            == .key(bytes("other"), index: index))
+                }
+                guard !spec.keys.contains(where: { $0.access.contains(.variable) }) else {
+                    continue
+                }
+                let reads = spec.keys.contains { $0.access.contains(.access) }
+                #expect((writer.denial(of: ArgumentList(request)) != nil) == reads)
+                #expect(
+                    (reader.denial(of: ArgumentList(request)) != nil) == spec.flags.contains(.write)
+                )
+            }
+        }
+    }
+
+    /// The table cannot say what such a command reveals. A new one needs a `KeyFilter`, a case in
+    /// `CommandUse.all` or a check of channels in `Selector`, and then a place in this list.
+    @Test func `commands that reach data without naming keys are all known`() {
+        let found = CommandTable.flat.filter {
+            $0.keys.isEmpty && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
+        }
+        let known = """
+            dbsize dcall dglobal flushall flushdb function|flush keys pubsub|channels \
+            pubsub|numpat pubsub|numsub randomkey scan
+            """
+        #expect(found.map(\.name).sorted().joined(separator: " ") == known)
+    }
+
+    @Test(arguments: [
+        ("+@all %W~k", "SET k get", true), ("+@all %W~k", "SET k v GET", false),
+        ("+@all %W~k", "DCALL W 1 DO SET k v GET", false), ("+@all %R~k", "SET k v", false),
+        ("+@all %R~set", "BITFIELD set GET u8 0", true),
+        ("+@all %R~k", "BITFIELD k SET u8 0 1", false),
+        ("+@all ~a*", "MSET a x b y", false), ("+@all ~a*", "MSET a x ab y", true),
+        ("+@all %R~a %W~b", "COPY a b", true), ("+@all %R~a %W~b", "RENAME a b", false),
+        ("+@all %R~k* %W~*k", "GETSET k v", false), ("+@all %R~k %W~k", "GETSET k v", true),
+        ("+mget ~a (+mget ~b)", "MGET b", true), ("+mget ~a (+mget ~b)", "MGET a b", false),
+        ("+get ~a (+set ~b)", "GET b", false),
+        ("~* +dcall +get", "DCALL DO GET k", true), ("~* +dcall +get", "DCALL DO DEL k", false),
+        ("~* +get", "DCALL DO GET k", false), ("~* +@read", "DCALL R 1 DO GET k", true),
+        ("~* +@all -keys", "DGLOBAL KEYS *", false), ("~* +@all -keys", "DGLOBAL SCAN 0", true),
+        ("+@all ~a*", "FLUSHALL", false), ("+@all %W~*", "FLUSHDB", true),
+        ("+select|0", "SELECT 0", true), ("+select|0", "SELECT 1", false),
+        ("+select|0 -@connection", "SELECT 0", false),
+        ("+config -config|set", "CONFIG GET x", true),
+        ("+config -config|set", "CONFIG SET x y", false),
+        ("~* +@read -get +@string", "GET k", true),
+        ("~* +get -@read +@read -@fast", "GET k", false),
+    ])
+    func `rules decide requests`(rules: String, request: String, isAllowed: Bool) throws {
+        #expect(try user(rules).allows(request) == isAllowed)
+    }
+
+    @Test func `a listing shows the keys that a selector with that command may read`() throws {
+        let filter = try #require(
+            try user("+scan ~a* %R~b* %W~c* (+get ~d*)").keyFilter(for: .scan))
+        #expect(words("a b c d e").filter(filter.shows) == words("a b"))
+        #expect(try user("+scan %R~*").keyFilter(for: .scan) == nil)
+    }
+
+    @Test func `only a user who may do everything skips the checks`() throws {
+        #expect(try user("+@all ~*").isUnrestricted)
+        for rules in ["+@all %R~*", "+@all -get ~*", "+@all (~* +get)"] {
+            #expect(try !user(rules).isUnrestricted)
+        }
+    }
+}
