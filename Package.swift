@@ -233,7 +233,8 @@ let package = Package(
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
         tests(
-            "AccessControlTests", ["AccessControl", "Commands", "Essentials", "Membership", "RESP"]),
+            "AccessControlTests",
+            ["AccessControl", "Commands", "Essentials", "Membership", "RESP"]),
         tests("AntiEntropyTests", ["AntiEntropy", "Essentials", "Placement", "Records"]),
         tests("ConsensusTests", ["Consensus", "Essentials"]),
         tests(

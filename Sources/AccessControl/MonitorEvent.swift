@@ -66,7 +66,9 @@ public struct MonitorEvent: Sendable {
         case 0x09: line += "\\t".utf8
         case 0x0A: line += "\\n".utf8
         case 0x0D: line += "\\r".utf8
-        default: line += [0x5C, 0x78] + [byte].hexadecimal
+        default:
+            line += "\\x".utf8
+            line.appendHexadecimal(byte)
         }
     }
 }

@@ -12,8 +12,15 @@ extension [UInt8] {
 
     /// Two lower-case digits for each byte.
     public var hexadecimal: [UInt8] {
-        let digits = [UInt8]("0123456789abcdef")
-        return flatMap { [digits[Int($0 >> 4)], digits[Int($0 & 15)]] }
+        var digits: [UInt8] = []
+        for byte in self { digits.appendHexadecimal(byte) }
+        return digits
+    }
+
+    mutating func appendHexadecimal(_ byte: UInt8) {
+        func digit(_ value: UInt8) -> UInt8 { value + (value < 10 ? 0x30 : 0x57) }
+        append(digit(byte >> 4))
+        append(digit(byte & 15))
     }
 }
 

@@ -38,8 +38,8 @@ struct AdminAccess {
         return .refused(.error(403, reason))
     }
 
-    /// The default user's password is accepted with any name, so that clients which send an arbitrary
-    /// name keep working when somebody creates a user of that name.
+    /// The default user's password is accepted with any name, so that clients which send an
+    /// arbitrary name keep working when somebody creates a user of that name.
     private func authenticate(_ request: HTTPRequest) -> Verdict {
         let directory = (users ?? UserDirectory()).configured(
             passwordDigest: configuration.password.digest,

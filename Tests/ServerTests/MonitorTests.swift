@@ -55,7 +55,7 @@ extension ProcessTests {
 
         @Test func `a monitor that does not read is closed at the output limit`() throws {
             let server = try TestServer.martlet(
-                "--shards", "2", "--value-max", "1mb", "--client-output-limit", "2mb")
+                "--shards", "2", "--value-max", "128kb", "--client-output-limit", "1mb")
             let (monitor, client) = (try server.client(), try server.client())
             #expect(try monitor.say("MONITOR") == .ok)
             let value = String(repeating: "\u{1}", count: 60_000)

@@ -446,10 +446,13 @@ import Testing
             (["status", "x"], "usage: martletctl status"),
             (["explain"], "usage: martletctl explain KEY"),
             (["explain", "a", "b"], "usage: martletctl explain KEY"),
-            (["config"], "usage: martletctl config get [PATTERN] | set NAME VALUE | rewrite"),
+            (
+                ["config"],
+                "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | rewrite [--all]"
+            ),
             (
                 ["config", "set", "a"],
-                "usage: martletctl config get [PATTERN] | set NAME VALUE | rewrite"
+                "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | rewrite [--all]"
             ),
             (
                 ["keyspace"],

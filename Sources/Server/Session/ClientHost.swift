@@ -30,8 +30,8 @@ protocol ClientHost: AnyObject {
     func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void)
     /// Drops all data of the cluster that is older than `stamp`.
     func flush(stamp: UInt64, _ patience: Patience)
-    /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome, or
-    /// the reason for the failure; it runs on any loop.
+    /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome,
+    /// or the reason for the failure; it runs on any loop.
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void)
 }
 

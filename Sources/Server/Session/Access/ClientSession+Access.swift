@@ -25,8 +25,8 @@ extension ClientSession {
         setAuthenticated(user.isOpen)
     }
 
-    /// Applies changed rules from the next command on. As in Redis, disabling a user or changing its
-    /// passwords leaves its connections open.
+    /// Applies changed rules from the next command on. As in Redis, disabling a user or changing
+    /// its passwords leaves its connections open.
     func usersChanged() {
         guard let current = desk.users[user.name], current.id == user.id,
             monitoring == .off || current.mayRun(.monitor)

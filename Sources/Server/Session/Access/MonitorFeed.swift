@@ -1,8 +1,8 @@
 internal import MartletAccessControl
 internal import Synchronization
 
-/// Carries the commands of all loops to the loops that have a client in `MONITOR` mode, in one order
-/// for all of them. May be used from any thread.
+/// Carries the commands of all loops to the loops that have a client in `MONITOR` mode, in one
+/// order for all of them. May be used from any thread.
 final class MonitorFeed: Sendable {
     /// Events that a loop has yet to take.
     struct Inbox {

@@ -49,7 +49,7 @@ extension ClientDesk {
         let (node, loop) = (node, index)
         host.propose(change) { reason in
             guard let reason else { return node.onDesk(loop, done) }
-            // A leader that loses its majority cannot tell whether its last entry will be committed.
+            // A leader that loses its majority cannot tell whether the entry will be committed.
             node.answer(number, .error("ERR \(reason) [outcome=unknown]"))
         }
     }
