@@ -106,8 +106,6 @@ class Cluster:
 
     def optional_features(self) -> list[str]:
         """Settings that turn on the features whose metrics are otherwise absent."""
-        if "--tls-cert-file" not in self.output("martlet", "--help"):
-            return []
         self.output("martletctl", "tls", "init", "--dir", "tls", "node")
         files = {"cert": "node.crt", "key": "node.key", "ca-cert": "ca.crt"}
         return ["--tls=optional"] + [

@@ -67,12 +67,7 @@ def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
     # A metric with no samples shows no labels: make an error reply.
     cluster.nodes[0].send(["NO-SUCH-COMMAND"])
     labels: dict[str, set[str]] = {}
-    nodes = cluster.nodes
-    if b"tls-cert-file" in subprocess.check_output([cluster.binaries / "martlet", "--help"]):
-        nodes = [*nodes, start_tls_node(cluster)]
-    else:
-        print("not checked, since this build has no TLS: the name of the certificate metric")
-        labels["martlet_tls_certificate_expiry_timestamp_seconds"] = {"certificate"}
+    nodes = [*cluster.nodes, start_tls_node(cluster)]
     for text in (node.request("/metrics") for node in nodes):
         for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))

@@ -4,11 +4,11 @@ struct LayerTable {
     let pure = [
         "Essentials", "HashSlots", "Hashing", "Histories", "MartletBuild",
         "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records",
-        "AntiEntropy", "Commands", "Consensus", "Membership", "Replication",
+        "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
         "Engine",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
-    let edges = ["Platform", "Storage"]
+    let edges = ["Platform", "Storage", "TLS"]
     /// Above the pure targets, lowest first.
     private let shell = [
         "Logging", "Settings", "Admin",
