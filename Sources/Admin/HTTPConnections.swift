@@ -12,6 +12,7 @@ internal import Synchronization
 final class HTTPConnections: Sendable {
     /// Scrapers, browsers and admins are few; each connection costs a thread.
     static let countMax = 64
+    static let burstCountMax = 2 * countMax
     /// Connections from which on a newcomer takes somebody's place.
     static let crowdedCount = countMax - 8
     /// Requests being answered at once, other than probes.
@@ -31,6 +32,19 @@ final class HTTPConnections: Sendable {
     }
 
     private let connections = Mutex<[Connection]>([])
+    /// Descriptors that libmicrohttpd has been given and has not begun to serve.
+    private let expected = Mutex<Set<Int32>>([])
+
+    /// Whether there is room for another connection. A burst may exceed `countMax` until the
+    /// connections that it has displaced are gone.
+    func expect(_ descriptor: Int32) -> Bool {
+        let open = count
+        return expected.withLock { expected in
+            guard open + expected.count < Self.burstCountMax else { return false }
+            expected.insert(descriptor)
+            return true
+        }
+    }
 
     var count: Int { connections.withLock { $0.count } }
 
@@ -44,6 +58,7 @@ final class HTTPConnections: Sendable {
             }
             all.append(Connection(key: key, descriptor: descriptor, sinceMs: nowMs))
         }
+        expected.withLock { _ = $0.remove(descriptor) }
     }
 
     /// To be called before the descriptor is closed, which may then be somebody else's.

@@ -64,7 +64,7 @@ private final class OriginBox: Sendable {
 /// The open relays, oldest first. Confined to the listener's loop.
 private final class Relays {
     /// libmicrohttpd bounds its connections, but a relay outlives its own while it has output.
-    private static let countMax = 2 * HTTPConnections.countMax
+    private static let countMax = HTTPConnections.burstCountMax
 
     private var all: [Relay] = []
 

@@ -56,8 +56,12 @@ public final class HTTPServer: Sendable {
         }
         do throws(PlatformError) {
             try listener.start(on: socket, tls: tls) { [weak self] descriptor in
-                let isTaken = self?.daemon.withLock { $0?.add(descriptor) != nil } ?? false
-                if !isTaken { close(descriptor) }
+                let isTaken = self?.daemon.withLock { daemon in
+                    guard let daemon, connections.expect(descriptor) else { return false }
+                    daemon.add(descriptor)
+                    return true
+                }
+                if isTaken != true { close(descriptor) }
             }
         } catch {
             stop()
@@ -98,7 +102,7 @@ public final class HTTPServer: Sendable {
         /// Ends connections whose time is over.
         let sweeper = WorkerPool(name: "admin-sweeper", threads: 1, queueMax: 1)
 
-        /// libmicrohttpd closes the descriptor, at once if it has no room for the connection.
+        /// libmicrohttpd closes the descriptor.
         func add(_ descriptor: Int32) { unsafe martlet_add_connection(pointer, descriptor) }
     }
 
@@ -134,7 +138,8 @@ public final class HTTPServer: Sendable {
         /// The closure pointer that these two do not need.
         let none = 0
         let options: [any CVarArg] = unsafe [
-            MHD_OPTION.CONNECTION_LIMIT.rawValue, UInt32(HTTPConnections.countMax),
+            // Out of reach: 0.9.75 deadlocks when a connection that was added to it hits this limit.
+            MHD_OPTION.CONNECTION_LIMIT.rawValue, UInt32(4 * HTTPConnections.burstCountMax),
             MHD_OPTION.CONNECTION_MEMORY_LIMIT.rawValue, Self.headBytesMax,
             MHD_OPTION.CONNECTION_TIMEOUT.rawValue, UInt32(HTTPConnections.askingMsMax / 1000),
             MHD_OPTION.THREAD_STACK_SIZE.rawValue, Self.stackBytes,

@@ -49,7 +49,7 @@ extension ClusterScenarios.TLSScenarios {
         let (node, address) = (nodes[0], nodes[0].place.client.text)
         let client = try files.client(nodes)
         try wait(for: "all replicas") {
-            call(client, "DCALL", "W", "ALL", "PW", "ALL", "SET", "k", "v").contains("OK")
+            call(client, "DCALL", "W", "ALL", "PW", "ALL", "DO", "SET", "k", "v").contains("OK")
         }
         #expect(call(client, "GET", "k") == "v")
         for node in nodes {
@@ -193,7 +193,8 @@ extension ClusterScenarios.TLSScenarios {
     @Test func `a cluster switches to TLS node by node without failing a request`() throws {
         let files = try Certificates()
         let cluster = try Cluster(
-            nodes: 3, files.settings("no").merging(["log-level": "debug"]) { $1 })
+            nodes: 3,
+            files.settings("no").merging(["log-level": "debug", "overload-delay-ms": "0"]) { $1 })
         func set(_ mode: String, on node: Server) throws {
             #expect(try files.martletctl(node, "config", "set", "tls", mode).isSuccess)
         }
