@@ -138,7 +138,7 @@ public final class HTTPServer: Sendable {
         /// The closure pointer that these two do not need.
         let none = 0
         let options: [any CVarArg] = unsafe [
-            // Out of reach: 0.9.75 deadlocks when a connection that was added to it hits this limit.
+            // Out of reach: 0.9.75 deadlocks when an added connection hits this limit.
             MHD_OPTION.CONNECTION_LIMIT.rawValue, UInt32(4 * HTTPConnections.burstCountMax),
             MHD_OPTION.CONNECTION_MEMORY_LIMIT.rawValue, Self.headBytesMax,
             MHD_OPTION.CONNECTION_TIMEOUT.rawValue, UInt32(HTTPConnections.askingMsMax / 1000),

@@ -174,7 +174,9 @@ import Testing
         let numbers = ["0", "1", "3", "64", "1000", "65536", "1gb", "10mb", "5s", "always", "yes"]
         let addresses = ["127.0.0.1:1", "[::1]:2", "[fe80::1%eth0]:3", "a-b.c:4", "0:5"]
         var taken = 0
-        let words = setting.placeholder.split(separator: "|").map(String.init)
+        let words =
+            setting.placeholder.split(separator: "|").map(String.init)
+            + [setting.defaultText]
         for text in Self.trickyTexts + numbers + addresses + words {
             var configuration = Configuration()
             guard (try? setting.set([text], in: &configuration)) != nil else { continue }
