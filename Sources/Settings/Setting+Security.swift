@@ -3,12 +3,12 @@ extension Setting {
         Setting(
             .security, "password", aliases: ["requirepass"], \.password, Password(), default: "",
             isChangeable: true, agreement: .same,
-            "the password of the default user",
+            "password of the default user",
             """
             Clients send it with AUTH or HELLO, HTTP clients as `Authorization: Bearer PASSWORD` or
             with Basic authentication. If it is empty, the default user needs no password, unless
-            ACL SETUSER has given it one. Prefer 'password-file' or this file to the command line,
-            where every user of the machine can read it. Redis' name 'requirepass' is accepted too.
+            ACL SETUSER has given it one. Use 'password-file' or the configuration file: every user
+            of the machine can read the command line. Redis' name 'requirepass' is accepted too.
             """),
         Setting(
             .security, "password-file", \.passwordFile, Text(range: 0...4000, placeholder: "FILE"),
