@@ -59,7 +59,7 @@ extension BackupCatalog {
         guard let set = newest else { throw Self.absence(of: name) }
         let part = set.found.first { $0.folder == folder }
         guard let part, part.damage == nil else {
-            let defect = part?.damage.map { "is damaged in \(folder): \($0)" }
+            let defect = part?.damage.map { "is corrupt in \(folder): \($0)" }
             throw BackupRefusal(
                 reason: "\(set.title) \(defect ?? "is missing from \(folder)")"
                     + alternative(to: set.name, in: folder),

@@ -28,7 +28,7 @@ public struct BackupPart: Equatable, Sendable {
         self.note = note
         self.files = files
         self.bytes = bytes
-        self.damage = damage ?? (note == nil ? "meta/\(number) has no readable note" : nil)
+        self.damage = damage ?? (note == nil ? "meta/\(number) has no readable metadata" : nil)
     }
 
     /// The member that made it; nil if neither the note nor the folder's name says.

@@ -39,11 +39,12 @@ public struct BackupSet: Equatable, Sendable {
         var reasons: [String] = []
         let missing = members.filter { part(of: $0) == nil }
         if !missing.isEmpty {
-            reasons.append("lacks that of node " + missing.map(String.init).joined(separator: ", "))
+            reasons.append(
+                "lacks the part of node " + missing.map(String.init).joined(separator: ", "))
         }
         for part in members.compactMap(part(of:)) {
             if let damage = part.damage {
-                reasons.append("is damaged in \(part.folder): \(damage)")
+                reasons.append("is corrupt in \(part.folder): \(damage)")
             }
         }
         return reasons.isEmpty ? nil : "\(title) " + reasons.joined(separator: " and ")

@@ -111,7 +111,7 @@ extension Log {
             state.withLock { state in
                 for held in state.throttle.sweep(nowMs: monotonicMs) {
                     emit(
-                        held.level, "repeated messages held back", wallMs,
+                        held.level, "repeated messages suppressed", wallMs,
                         [("repeated", .text(held.message)), ("count", .integer(held.count))],
                         &state)
                 }

@@ -7,7 +7,7 @@ public enum FileSystem {
     public static func freeBytes(at path: String) throws(PlatformError) -> Int {
         var facts = statvfs()
         guard unsafe statvfs(path, &facts) == 0 else {
-            throw .last(operation: "asking for free space", subject: path)
+            throw .last(operation: "reading the free space", subject: path)
         }
         return Int(facts.f_bavail) * Int(facts.f_frsize)
     }

@@ -96,7 +96,8 @@ extension TCPStream {
 
     private func collectHello(_ bytes: Span<UInt8>, _ layer: TLSLayer, _ acceptor: TLSAcceptor) {
         guard layer.hello.count + bytes.count <= Self.helloBytesMax else {
-            return abandonHandshake("more than \(Self.helloBytesMax) bytes came before an answer")
+            return abandonHandshake(
+                "more than \(Self.helloBytesMax) bytes arrived before the server's response")
         }
         layer.hello.append(contentsOf: bytes)
         guard layer.phase == .readingHello, layer.hello.count >= Self.recordHeaderBytes else {
@@ -220,7 +221,8 @@ extension TCPStream {
         if !answer.isEmpty {
             layer.unpromptedBytes = output == nil ? 0 : layer.unpromptedBytes + answer.count
             guard layer.unpromptedBytes <= Self.unpromptedBytesMax else {
-                return sessionFailed(TLSError("alerts are not read"), alert: [], layer)
+                return sessionFailed(
+                    TLSError("the peer does not read TLS alerts"), alert: [], layer)
             }
             writeRaw(answer)
         }

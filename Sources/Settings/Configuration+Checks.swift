@@ -31,8 +31,9 @@ extension Configuration {
         guard objectCachePercent + memtablePercent <= 90 else {
             throw .conflict(
                 name: "memory-object-cache-percent",
-                reason: "'memory-object-cache-percent' and 'memory-memtable-percent' together are "
-                    + "\(objectCachePercent + memtablePercent), and leave less than 10 for blocks")
+                reason: "'memory-object-cache-percent' and 'memory-memtable-percent' add up to "
+                    + "\(objectCachePercent + memtablePercent), which leaves less than 10 "
+                    + "for the block cache")
         }
         // A command holds a key, an option or two and the value.
         try checkAtLeast(
@@ -98,8 +99,8 @@ extension Configuration {
     public var undialledPeers: ConfigurationError {
         .conflict(
             name: "peer-advertise",
-            reason: "'peer-listen' is \(peerListen), which other nodes cannot dial: "
-                + "set 'peer-advertise' to an address that they can")
+            reason: "'peer-listen' is \(peerListen), which other nodes cannot connect to: set "
+                + "'peer-advertise' to an address that they can reach")
     }
 
     /// Protected mode: reachable from other machines only with a secret.

@@ -19,7 +19,7 @@ public enum Invocation: Sendable {
         if let place = arguments.firstIndex(where: { $0.unicodeScalars.contains("\u{FFFD}") }) {
             // This is what bytes have become that are no text: a password would be another.
             throw .at(
-                place: "command line", .malformed("argument \(place + 1) is no text in UTF-8"))
+                place: "command line", .malformed("argument \(place + 1) is not valid UTF-8"))
         }
         var index = 0
         while index < arguments.count {

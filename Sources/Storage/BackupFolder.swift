@@ -31,7 +31,8 @@ public struct Backup: Equatable, Sendable {
         let defect = unsafe martlet_backups_open(path, isWriter ? 1 : 0, &opened)
         unsafe try Self.check(defect, path)
         guard let opened = unsafe opened else {
-            throw .refused(reason: "\(path): RocksDB gave no folder of backups and no reason")
+            throw .refused(
+                reason: "\(path): RocksDB failed to open the backup folder and gave no reason")
         }
         unsafe pointer = opened
     }
@@ -140,7 +141,7 @@ extension BackupFolder {
     /// left there.
     public static func beginRestoring(into directory: String) throws(StorageError) {
         guard isRestoring(into: directory) || !RocksDBStorage.isThere(in: directory) else {
-            throw .refused(reason: "\(directory) holds a database")
+            throw .refused(reason: "\(directory) already contains a database")
         }
         try DataDirectory.create(workspace(in: directory))
         for name in databaseFiles(in: directory) + ["log-mark", "identity"] {

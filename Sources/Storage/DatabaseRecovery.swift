@@ -96,7 +96,7 @@ struct DatabaseRecovery {
             try checkTables(listed)
         } catch {
             guard error.isDamage else { throw error }
-            findings.append("the list of tables: \(error.reason)")
+            findings.append("the list of SST files: \(error.reason)")
             try beginAnew()
         }
     }
@@ -107,7 +107,7 @@ struct DatabaseRecovery {
         guard let newest, DataDirectory.text(of: directory + "/CURRENT") != newest.name else {
             return
         }
-        findings.append("CURRENT, which is written anew")
+        findings.append("CURRENT, which was rewritten")
         try DataDirectory.write(newest.name + "\n", to: "CURRENT", in: directory)
     }
 
@@ -119,7 +119,7 @@ struct DatabaseRecovery {
             try TableSalvage.forgetProgress(in: directory)
             try table.forget(in: options)
             try setAside(table.name)
-            findings.append("table \(table.name): \(defect)")
+            findings.append("SST file \(table.name): \(defect)")
         }
         // What a manifest that was cut short does not tell of would be deleted.
         let known = Set(listed.map(\.name))

@@ -26,7 +26,8 @@ public enum FormatVersion {
             guard version <= current else {
                 throw .unknownFormat(
                     directory: directory,
-                    reason: "its format is \(version), this build knows up to \(current)")
+                    reason: "its format version is \(version), this build supports up to \(current)"
+                )
             }
         case .absent, .notInMemory:
             var batch = WriteBatch()

@@ -125,7 +125,8 @@ final class LogMark: Sendable {
         let oldest = try oldestNeeded()
         let needed = files.filter { $0.number >= oldest }
         guard let hole = try LogWalk.firstHole(in: directory, needed) else { return nil }
-        return "the log has a hole at file \(hole.file), from operation \(hole.sequence) on"
+        return "the write-ahead log has a hole at file \(hole.file), from sequence number "
+            + "\(hole.sequence)"
     }
 
     private func manifestDefect(_ content: Content) -> String? {
@@ -134,7 +135,7 @@ final class LogMark: Sendable {
             let found = ManifestFile.current(in: directory), found.number == noted.number,
             found.readableSize(in: directory) < noted.size
         else { return nil }
-        return "\(found.name) is damaged, or was cut short"
+        return "\(found.name) is corrupt or truncated"
     }
 
     private func defect(
@@ -154,12 +155,13 @@ final class LogMark: Sendable {
             let isComplete =
                 content.isInOrder || isCut || index < content.files.count - 1 || !isLast
             guard !isComplete || found.size >= noted.size else {
-                return "the log's file \(noted.number) has \(found.size) bytes of \(noted.size)"
+                return
+                    "write-ahead log file \(noted.number) has \(found.size) bytes of \(noted.size)"
             }
         }
         guard let last = missing.last else { return nil }
         if !content.isInOrder, last < (try oldestNeeded()) { return nil }
-        return "the log's file \(last) is missing"
+        return "write-ahead log file \(last) is missing"
     }
 
     // MARK: Coding

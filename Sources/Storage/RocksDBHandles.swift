@@ -89,7 +89,7 @@ extension RocksDBHandles {
         guard unknown.isEmpty else {
             throw .unknownFormat(
                 directory: directory,
-                reason: "it has families unknown here: \(unknown.joined(separator: ", "))")
+                reason: "it has unknown column families: \(unknown.joined(separator: ", "))")
         }
     }
 
@@ -109,7 +109,8 @@ extension RocksDBHandles {
         let status = unsafe rocksdb_property_int(
             database, "rocksdb.min-log-number-to-keep", &number)
         guard status == 0 else {
-            throw .refused(reason: "RocksDB does not tell which part of the log it needs")
+            throw .refused(
+                reason: "RocksDB did not report the oldest write-ahead log file that it needs")
         }
         return number
     }
@@ -134,7 +135,7 @@ extension RocksDBHandles {
             throw status.openError(directory: directory)
         }
         guard let database = unsafe opened else {
-            throw .refused(reason: "RocksDB gave no database and no reason")
+            throw .refused(reason: "RocksDB failed to open the database and gave no reason")
         }
         let handles = unsafe families.compactMap { unsafe $0 }
         // `WriteBatch` writes the raw value where RocksDB reads its id.

@@ -34,7 +34,7 @@ extension RocksDBStorage {
     }
 
     private var noRoom: StorageError {
-        .full(reason: "\(options.directory) has no room for more partitions")
+        .full(reason: "\(options.directory) has no space for more partitions")
     }
 
     private func ingest(_ path: String, _ family: Family) throws(StorageError) {
@@ -54,7 +54,8 @@ extension RocksDBStorage {
             guard !isBesideDamage.load(ordering: .relaxed) else { break }
             usleep(Self.mergeLookMs * 1000)
         }
-        throw .refused(reason: "too many tables of \(options.directory) wait to be merged")
+        throw .refused(
+            reason: "too many SST files in \(options.directory) are waiting for compaction")
     }
 
     private func writeTable(

@@ -49,7 +49,7 @@ public final class RocksDBStorage: StorageEngine {
     public convenience init(_ options: StorageOptions) throws(StorageError) {
         guard !DatabaseRecovery.isUnderWay(options.directory) else {
             throw .corrupt(
-                reason: "\(options.directory): a start that was to recover it has not ended")
+                reason: "\(options.directory): an earlier recovery was interrupted")
         }
         try self.init(options, isRecovered: false)
     }
@@ -114,7 +114,7 @@ public final class RocksDBStorage: StorageEngine {
         let needed = DataDirectory.walBytes(directory) + openBytes
         guard free >= needed else {
             throw .full(
-                reason: "\(directory) has \(free) bytes free, opening it takes up to \(needed)")
+                reason: "\(directory) has \(free) bytes free, but opening it needs up to \(needed)")
         }
     }
 

@@ -20,13 +20,13 @@ public enum StorageError: Error, Equatable, CustomStringConvertible {
         case .busy(let directory, let reason):
             """
             data directory \(directory) is in use by another process: stop that process, or give \
-            this one a directory of its own (\(reason))
+            this one its own directory (\(reason))
             """
         case .corrupt(let reason):
             """
-            stored data is damaged, and its replicas serve without it (\(reason)): start this node \
-            once with '--recover yes' to go on with what is readable and get the rest from the \
-            others, or put back what is damaged
+            stored data is corrupt, and the other replicas serve without it (\(reason)): start \
+            this node once with '--recover yes' to keep what is readable and get the rest from \
+            the other replicas, or restore the corrupt files
             """
         case .io(let reason):
             "the disk or file system failed: check the data directory and its device (\(reason))"

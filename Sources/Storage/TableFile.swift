@@ -31,7 +31,7 @@ struct TableFile {
         let defect = unsafe martlet_table_forget(
             options.directory, UnsafeMutableRawPointer(all.database), number)
         if let text = unsafe Self.text(taking: defect) {
-            throw .corrupt(reason: "table \(name) cannot be left out: \(text)")
+            throw .corrupt(reason: "SST file \(name) cannot be removed from the manifest: \(text)")
         }
     }
 

@@ -116,7 +116,7 @@ struct TableSalvage {
             } else {
                 try DatabaseRecovery.keep(source.name, of: folder, in: directory)
                 losses.append(
-                    "\(source.name) is damaged: its readable records were salvaged, and it is "
+                    "\(source.name) is corrupt: its readable records were salvaged, and it is "
                         + "kept in \(DatabaseRecovery.lostPath(directory))")
             }
         }

@@ -113,7 +113,7 @@ import Testing
         #expect(catalog.sets.map(\.members) == [[1, 2], [1, 2, 3], [1, 3]])
         #expect(try catalog.chooseForMember(in: "node-2", named: nil).name == "joined")
         let without = BackupCatalog(parts.filter { $0.node != 2 })
-        #expect(without.sets[1].defect == "backup 'joined' lacks that of node 2")
+        #expect(without.sets[1].defect == "backup 'joined' lacks the part of node 2")
     }
 
     @Test func `parts of different epochs or clusters do not form a set`() {

@@ -47,8 +47,10 @@ extension ClusterScenarios.BackupDamageScenarios {
     /// The log of a start that must fail.
     private func refusal(of path: String, isLenient: Bool = false) throws -> String {
         let node = try restored(from: path, isLenient: isLenient)
-        try wait(for: "the restore to end") { !node.isRunning || node.log.contains("begins with") }
-        #expect(!node.log.contains("begins with"), "\(node.log)")
+        try wait(for: "the restore to end") {
+            !node.isRunning || node.log.contains("restore finished")
+        }
+        #expect(!node.log.contains("restore finished"), "\(node.log)")
         return node.log
     }
 
@@ -104,7 +106,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         try wait(for: "a backup to succeed", within: .seconds(120), every: 500_000) {
             try cluster[0].martletctl("backup", all).isSuccess
         }
-        #expect(cluster[1].log.contains("damaged blocks"), "\(cluster[1].log)")
+        #expect(cluster[1].log.contains("dropped corrupt blocks:"), "\(cluster[1].log)")
     }
 
     @Test func `a backup that would share a corrupt file with an earlier one fails`() throws {

@@ -187,12 +187,12 @@ extension ClusterScenarios.BackupScenarios {
             let node = try Server("refused", settings: ["restore": folder.path(path)])
             try node.launch()
             try wait(for: "it to end") { !node.isRunning }
-            #expect(node.log.contains("backup 'partial' is damaged in node-2"), "\(node.log)")
+            #expect(node.log.contains("backup 'partial' is corrupt in node-2"), "\(node.log)")
         }
         let node = try Server(
             "restored", settings: ["restore": folder.path("all/node-1@common"), "found": "yes"])
         try node.launch()
-        try wait(for: "it to begin") { node.log.contains("this node begins with a backup") }
+        try wait(for: "it to begin") { node.log.contains("restore finished") }
         #expect(node.log.contains("name=common"), "\(node.log)")
     }
 
@@ -208,7 +208,8 @@ extension ClusterScenarios.BackupScenarios {
         try lenient.start()
         #expect(try lenient.call("GET", "k") == .bulk("v"))
         for (path, reason) in [
-            (folder.path("all"), "lacks that of node 2"), (folder.path("none"), "holds no backup"),
+            (folder.path("all"), "lacks the part of node 2"),
+            (folder.path("none"), "holds no backup"),
             (folder.path("all/node-1@never"), "has no backup 'never'"),
         ] {
             let node = try Server("restored", settings: ["restore": path, "found": "yes"])

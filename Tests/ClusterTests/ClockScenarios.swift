@@ -59,7 +59,7 @@ extension ClusterScenarios {
             for key in keys { #expect(try other.call("GET", key) == .bulk("right")) }
             try clock.set(aheadSeconds: 0)
             try cluster.waitUntilReady()
-            #expect(node.log.contains("near the members' again"))
+            #expect(node.log.contains("agrees with the cluster clock again"))
             for key in keys {
                 #expect(try node.call("GET", key) == .bulk("right"))
                 #expect(try node.call("SET", key, "again") == .ok)

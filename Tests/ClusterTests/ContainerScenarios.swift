@@ -68,7 +68,8 @@ extension ClusterScenarios.ContainerScenarios {
         }
         for node in nodes { try node.launch() }
         for node in nodes { try node.waitUntilServing() }
-        #expect(nodes.map { $0.log.contains("founded a cluster") } == [true, false, false])
+        #expect(
+            nodes.map { $0.log.contains("bootstrapped a new cluster") } == [true, false, false])
         try wait(for: "three members everywhere") {
             try nodes.allSatisfy { try $0.info("members_connected") == "2" && $0.isReady }
         }

@@ -20,7 +20,7 @@ extension ClusterScenarios.CrashScenarios {
             for node in cluster.nodes { node.kill() }
             for node in cluster.nodes { try node.start() }
             for node in cluster.nodes {
-                #expect(node.log.contains("the last run did not end in order"))
+                #expect(node.log.contains("recovered after an unclean shutdown"))
             }
             #expect(try cluster.defects(of: load, .regular, after: .reads) == [])
         }

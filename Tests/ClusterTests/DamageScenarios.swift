@@ -67,9 +67,9 @@ extension ClusterScenarios.DamageScenarios {
         try expectAll(at: node)
         #expect(try node.metric("martlet_corrupt_records_total") > 0)
         #expect(try node.metric("martlet_records_healed_total") > 0)
-        try wait(for: "the node to say that it is damaged") {
+        try wait(for: "the node to report the corruption") {
             let answer = try node.get("/ready")
-            return answer.status == 503 && answer.body.contains("damaged")
+            return answer.status == 503 && answer.body.contains("corrupt")
         }
         #expect(try node.metric("martlet_storage_damaged") == 1)
         for index in stride(from: 0, to: Self.keys.count, by: 7) {

@@ -123,7 +123,7 @@ extension ClusterScenarios.DirectoryScenarios {
         try copy.launch()
         #expect(try copy.process?.wait() == .exited(1))
         let last = copy.log.split(separator: "\n").last.map(String.init) ?? ""
-        #expect(last.contains("this node runs already, at \(original.peerAddress)"), "\(last)")
+        #expect(last.contains("this node is already running at \(original.peerAddress)"), "\(last)")
         #expect(last.contains("copy"))
         #expect(try original.call("GET", "key") == .bulk("1"))
         #expect(try original.call("SET", "key", "2") == .ok)
@@ -154,7 +154,7 @@ extension ClusterScenarios.DirectoryScenarios {
             nodes.count { $0.process?.poll() == nil } == 1
         }
         let ended = nodes.first { $0.process?.poll() != nil }
-        #expect(ended?.log.contains("this node runs already") == true)
+        #expect(ended?.log.contains("this node is already running") == true)
         #expect(try cluster[0].call("SET", "key", "2") == .ok)
         #expect(try cluster[2].call("GET", "key") == .bulk("2"))
     }
@@ -190,7 +190,7 @@ extension ClusterScenarios.DirectoryScenarios {
         }
         try founder.launch()
         #expect(try founder.process?.wait() == .exited(1))
-        #expect(founder.log.contains("holds nothing of a cluster"))
+        #expect(founder.log.contains("no cluster metadata"))
         #expect(founder.log.contains("'found yes'"))
         // Who asks for it gets it.
         founder.settings["found"] = "yes"
@@ -248,7 +248,7 @@ extension ClusterScenarios.DirectoryScenarios {
         }
         try node.launch()
         #expect(try node.process?.wait() == .exited(1))
-        #expect(node.log.contains("the log"))
-        #expect(node.log.contains("its replicas serve without it"))
+        #expect(node.log.contains("write-ahead log"))
+        #expect(node.log.contains("the other replicas serve without it"))
     }
 }

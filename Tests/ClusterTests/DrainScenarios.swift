@@ -110,7 +110,7 @@ extension ClusterScenarios.DrainScenarios {
         // MartletClient of release fe9185f retries because of this.
         #expect(replies.last?.text?.contains(" can be reached") == true)
         #expect(try cluster[0].process?.wait() == .exited(0))
-        #expect(cluster[0].log.contains("no longer leads"))
+        #expect(cluster[0].log.contains("no longer the Raft leader"))
         #expect(cluster[1].log.contains("a member is shutting down"))
         #expect(try cluster[1].call("DCALL", "R", "1", "DO", "GET", "key") == .bulk("2"))
     }
@@ -181,7 +181,7 @@ extension ClusterScenarios.DrainScenarios {
         #expect(node.log.contains("stopped before the start was complete"))
         node.place.launcher = []
         try node.launch()
-        try wait(for: "the next attempt to join") { node.log.contains("a seed does not let") }
-        #expect(!node.log.contains("did not end in order"))
+        try wait(for: "the next attempt to join") { node.log.contains("a seed has not admitted") }
+        #expect(!node.log.contains("unclean shutdown"))
     }
 }

@@ -75,7 +75,7 @@ extension ClusterScenarios.JoinScenarios {
         for node in cluster.nodes where node.isRunning {
             #expect(try node.info("members") == "3")
             for key in keys { #expect(try node.call("GET", key) == .bulk("new")) }
-            #expect(!node.log.contains("has come back"))
+            #expect(!node.log.contains("has reconnected"))
         }
         // Started again, it says why it does not serve.
         try leaver.launch()

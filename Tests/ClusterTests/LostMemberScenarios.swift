@@ -202,11 +202,11 @@ extension ClusterScenarios.LostMemberScenarios {
         }
         #expect(try left[0].call("SET", "key:new", "2") == .ok)
         // With those that are back, one by one or all at once, nothing is decided or served.
-        try expectRefused(cluster[2], saying: "was given up by its cluster")
+        try expectRefused(cluster[2], saying: "was declared lost by its cluster")
         for node in cluster.nodes[3...] { try node.launch() }
         for node in cluster.nodes[3...] {
             #expect(try node.process?.wait() == .exited(1))
-            #expect(node.log.contains("was given up"))
+            #expect(node.log.contains("was declared lost"))
         }
         for node in left { #expect(try node.info("members") == "5") }
         try waitForVoters(2, left)
@@ -236,7 +236,7 @@ extension ClusterScenarios.LostMemberScenarios {
             try cluster[1].martletctl("keyspace", "set", "k", "r=1", "w=1").isSuccess
         }
         #expect(try cluster[1].call("GET", "key") == .bulk("1"))
-        try expectRefused(cluster[0], saying: "was given up")
+        try expectRefused(cluster[0], saying: "was declared lost")
     }
 
     @Test func `as long as a majority can be reached nothing is recovered`() throws {

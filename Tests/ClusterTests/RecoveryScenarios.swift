@@ -67,7 +67,7 @@ extension ClusterScenarios.RecoveryScenarios {
             try node.launch()
             #expect(try node.process?.wait() == .exited(1))
             let last = node.log.split(separator: "\n").last.map(String.init) ?? ""
-            #expect(last.contains("damaged") && last.contains("'--recover yes'"), "\(last)")
+            #expect(last.contains("corrupt") && last.contains("'--recover yes'"), "\(last)")
         }
     }
 
@@ -139,11 +139,11 @@ extension ClusterScenarios.RecoveryScenarios {
         stranger.seeds = [cluster[0].peerAddress]
         try stranger.launch()
         #expect(try stranger.process?.wait() == .exited(1))
-        #expect(stranger.log.contains("no member of the cluster is known at"))
+        #expect(stranger.log.contains("no member of the cluster is registered at"))
         stranger.settings["peer-advertise"] = cluster[2].peerAddress
         try stranger.launch()
         #expect(try stranger.process?.wait() == .exited(1))
-        #expect(stranger.log.contains("this node runs already"), "\(stranger.log)")
+        #expect(stranger.log.contains("this node is already running"), "\(stranger.log)")
         #expect(try cluster[2].call("GET", "key") == .bulk("1"))
     }
 }

@@ -9,7 +9,7 @@ extension ClusterScenarios {
 
 extension ClusterScenarios.RollbackScenarios {
     private static let keys = (0..<300).map { "key:\($0)" }
-    private static let warning = "is not where the last run left it"
+    private static let warning = "the data directory was copied or restored"
 
     private func write(_ value: String, at node: Server, w: String = "QUORUM") throws {
         let commands = [["CONSISTENCY", "W", w]] + Self.keys.map { ["SET", $0, value] }
@@ -134,7 +134,9 @@ extension ClusterScenarios.RollbackScenarios {
         try FileManager.default.moveItem(atPath: aside, toPath: node.dataDirectory)
         for _ in 0..<2 { try node.restart() }
         for other in cluster.nodes.prefix(2) { try other.start() }
-        try wait(for: "the others to tell") { node.log.contains("an earlier state of this node") }
+        try wait(for: "the others to tell") {
+            node.log.contains("rolled back to an earlier state;")
+        }
         try expect("new", whileVerifying: node)
     }
 
@@ -153,7 +155,8 @@ extension ClusterScenarios.RollbackScenarios {
             }
             for (copy, original) in zip(copies, cluster.nodes) {
                 #expect(try copy.process?.wait() == .exited(1))
-                #expect(copy.log.contains("this node runs already, at \(original.peerAddress)"))
+                #expect(
+                    copy.log.contains("this node is already running at \(original.peerAddress)"))
             }
         }
         try cluster[2].restart()

@@ -60,7 +60,7 @@ extension ClusterScenarios.SecurityScenarios {
         usleep(2_000_000)
         #expect(cluster[0].isRunning)
         #expect(try cluster[0].info("run_id") == life)
-        #expect(!cluster[0].log.contains("is an earlier state"))
+        #expect(!cluster[0].log.contains("an earlier state"))
     }
 
     @Test func `with a password nothing works before it is given`() throws {

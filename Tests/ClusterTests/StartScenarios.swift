@@ -111,7 +111,7 @@ extension ClusterScenarios.StartScenarios {
     @Test func `a flipped bit in the middle of the log is refused`() throws {
         let node = try serverWithData(inOrder: false)
         try flipByte(of: try largestFile(of: node, suffix: ".log"), at: 0.5)
-        try expectRefusal(node, saying: "damaged", "'--recover yes'")
+        try expectRefusal(node, saying: "corrupt", "'--recover yes'")
     }
 
     @Test func `a log without its last bytes is served, for they were never acknowledged`() throws {
@@ -132,7 +132,7 @@ extension ClusterScenarios.StartScenarios {
         var data = try Data(contentsOf: URL(filePath: path))
         data.removeLast(20)
         try data.write(to: URL(filePath: path))
-        try expectRefusal(node, saying: "damaged", "'--recover yes'")
+        try expectRefusal(node, saying: "corrupt", "'--recover yes'")
     }
 
     @Test func `what the manual says is what the program prints`() throws {
@@ -152,7 +152,8 @@ extension ClusterScenarios.StartScenarios {
         try wait(for: "three members everywhere") {
             try nodes.allSatisfy { try $0.info("members_connected") == "2" }
         }
-        #expect(nodes.map { $0.log.contains("founded a cluster") } == [true, false, false])
+        #expect(
+            nodes.map { $0.log.contains("bootstrapped a new cluster") } == [true, false, false])
         try nodes[0].restart()
         #expect(try nodes[0].info("members") == "3")
     }
@@ -176,10 +177,10 @@ extension ClusterScenarios.StartScenarios {
             atPath: first.dataDirectory, withIntermediateDirectories: true)
         try first.launch()
         try wait(for: "the node to ask the other") {
-            first.log.contains("a seed does not let this node in yet")
+            first.log.contains("a seed has not admitted this node yet")
         }
         #expect(try first.get("/ready").status == 503)
-        #expect(!first.log.contains("founded"))
+        #expect(!first.log.contains("bootstrapped"))
         try second.start()
         try first.waitUntilServing()
         #expect(try first.info("members") == "2")
@@ -200,7 +201,7 @@ extension ClusterScenarios.StartScenarios {
             second.seeds = ["127.0.0.1:\(port)"]
             try expectRefusal(second, saying: "127.0.0.1:\(port)", "'peer-listen'")
         }
-        #expect(first.log.contains("a node has dialled the clients' port"))
+        #expect(first.log.contains("a node connected to the client port"))
     }
 
     @Test func `every interface is that, however it is written`() throws {
@@ -265,7 +266,7 @@ extension ClusterScenarios.StartScenarios {
             return answer.status == 200
         }
         #expect(reasons.contains { $0.hasPrefix("the node is starting: ") }, "\(reasons)")
-        #expect(reasons.contains { $0.contains("its log is read, ") }, "\(reasons)")
+        #expect(reasons.contains { $0.contains("replaying the write-ahead log, ") }, "\(reasons)")
     }
 
     /// The more shards, the longer it takes until the last one is there.

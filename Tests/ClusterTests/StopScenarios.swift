@@ -14,11 +14,11 @@ extension ClusterScenarios.StopScenarios {
         #expect(try cluster[1].stop() == .exited(0))
         #expect(cluster[1].log.contains("message=stopped"))
         try cluster[1].start()
-        #expect(!cluster[1].log.contains("did not end in order"))
+        #expect(!cluster[1].log.contains("unclean shutdown"))
         for node in [cluster[0], cluster[2]] { #expect(try node.stop() == .exited(0)) }
         for node in [cluster[0], cluster[2]] {
             try node.start()
-            #expect(!node.log.contains("did not end in order"))
+            #expect(!node.log.contains("unclean shutdown"))
         }
         #expect(try cluster.defects(of: load, .regular, after: .reads) == [])
     }
@@ -32,7 +32,7 @@ extension ClusterScenarios.StopScenarios {
             #expect(try client.receiveToEnd() == [])
             #expect(try node.process?.wait() == .exited(0))
             try node.restart()
-            #expect(!node.log.contains("did not end in order"))
+            #expect(!node.log.contains("unclean shutdown"))
             #expect(try node.connect().call("GET", "key") == .bulk("1"))
         }
         let client = try node.connect()

@@ -68,8 +68,7 @@ extension ProcessTests {
                 try change(home) { try removeLog($0) }
                 #expect(
                     try refusal(home).contains(
-                        "what this node has agreed on with the others is lost: start it with an "
-                            + "empty data-dir"))
+                        "this node's Raft state is lost: start it with an empty data-dir"))
             }
         }
 

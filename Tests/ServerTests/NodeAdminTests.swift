@@ -202,7 +202,7 @@ extension ProcessTests {
             let copies = try port.get("/v1/explain?key=k")["replicas"]?.elements ?? []
             let away = copies.first { $0["number"]?.integer == 3 }
             #expect(away?["error"]?.string == "cannot be reached")
-            #expect(servers[0].log.contains("a member cannot be reached"))
+            #expect(servers[0].log.contains("a member is unreachable"))
         }
 
         @Test func `a member that stands still is given up, and taken back`() throws {

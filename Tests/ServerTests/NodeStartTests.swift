@@ -112,7 +112,7 @@ extension ProcessTests {
                 server = try TestServer.martlet(directory: home)
                 let status = try AdminPort(server).get("/v1/status")
                 #expect(status["node"]?["unclean_starts"]?.integer == expected)
-                #expect(server.log.contains("recovered: the last run "))
+                #expect(server.log.contains("recovered after a"))
             }
             #expect(try server.client().run("GET", "k") == .bulk(Array("v".utf8)))
         }
@@ -128,16 +128,17 @@ extension ProcessTests {
                 })
             joiner.stop()
             #expect(joiner.exitStatus == 0)
-            #expect(eventually { founder.log.contains("a member cannot be reached") })
+            #expect(eventually { founder.log.contains("a member is unreachable") })
             founder.send(signal: SIGHUP)
-            #expect(eventually { founder.log.contains("hang-up ignored") })
+            #expect(eventually { founder.log.contains("SIGHUP does not reload settings") })
             #expect(founder.isRunning)
             founder.stop()
             #expect(founder.exitStatus == 0)
             for message in [
-                "message=starting version=\(Release.version)", "zone=here", "founded a cluster",
+                "message=starting version=\(Release.version)", "zone=here",
+                "bootstrapped a new cluster",
                 "message=serving", "a member has joined", "topology adopted",
-                "a member can be reached", "message=stopping", "message=stopped",
+                "a member is reachable", "message=stopping", "message=stopped",
             ] {
                 #expect(founder.log.contains(message), "\(message)")
             }

@@ -43,7 +43,7 @@ import Testing
         #expect(text(reachability) == "shard 1 has not started yet")
         _ = reachability.note(1, connected: [], topology, nowNs: 3_000_000_000)
         #expect(text(reachability, nowNs: 3_000_000_000) == nil)
-        #expect(text(reachability, nowNs: 7_000_000_000) == "shard 0 has been silent for 7 s")
+        #expect(text(reachability, nowNs: 7_000_000_000) == "shard 0 has been unresponsive for 7 s")
         reachability.stop()
         #expect(text(reachability) == "the node is stopping")
     }
@@ -60,16 +60,16 @@ import Testing
             ("stopping", { $0.state.isStopping = true }),
             ("another cluster", { $0.state.obstacle = "another cluster knows it" }),
             ("not started", { $0.state.loops = [nil] }),
-            ("silent", { $0.state.loops[0]?.heardNs = 0 }),
+            ("unresponsive", { $0.state.loops[0]?.heardNs = 0 }),
             ("clock", { $0.state.clockDefect = "the clock is wrong" }),
             ("can be reached", { $0.state.loops[0]?.connected = [] }),
             ("can be reached", { $0.state.verdicts = [self.node(2): .dead, self.node(3): .dead] }),
-            ("not told yet", { $0.state.loops[0]?.uninformedNs = 0 }),
+            ("confirm the topology epoch", { $0.state.loops[0]?.uninformedNs = 0 }),
             ("nearly full", { $0.space = .low }),
             ("disk is full", { $0.space = .exhausted }),
-            ("damaged", { $0.state.damageNs = 1 }),
+            ("corrupt", { $0.state.damageNs = 1 }),
             ("are unverified", { $0.gaps = 1 }),
-            ("no clients in yet", { $0.state.takesClients = false }),
+            ("does not accept clients yet", { $0.state.takesClients = false }),
             ("maxclients", { $0.clientsMax = $0.clients }),
         ]
         for (word, spoil) in defects {
@@ -77,8 +77,8 @@ import Testing
             spoil(&spoilt)
             let nowNs =
                 switch word {
-                case "silent": Reachability.silenceNsMax + 1
-                case "not told yet": Readiness.uninformedNsMax
+                case "unresponsive": Reachability.silenceNsMax + 1
+                case "confirm the topology epoch": Readiness.uninformedNsMax
                 default: UInt64(0)
                 }
             #expect(spoilt.obstacle(nowNs: nowNs)?.contains(word) == true, "\(word)")

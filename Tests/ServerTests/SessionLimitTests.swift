@@ -31,7 +31,7 @@ extension ProcessTests {
             let first = try server.client()
             var crowd: [TestClient] = []
             for _ in 0..<400 { crowd.append(try server.client()) }
-            #expect(eventually { server.log.contains("refused a client") })
+            #expect(eventually { server.log.contains("maxclients reached") })
             #expect(try Self.figure("maxclients", first) == 128)
             #expect(try Self.figure("rejected_connections", first) > 200)
             let refusal = try first.run("CONFIG", "SET", "maxclients", "200").text ?? ""

@@ -26,7 +26,7 @@ import Testing
     @Test func `what is no text is refused, and not set to another`() {
         #expect(
             complaint("--password", "a\u{FFFD}")
-                == "command line: argument 2 is no text in UTF-8")
+                == "command line: argument 2 is not valid UTF-8")
     }
 
     @Test func `without arguments everything is at its default`() throws {

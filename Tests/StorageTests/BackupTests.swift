@@ -175,7 +175,7 @@ import Testing
         let found = try failure {
             try BackupFolder.beginRestoring(into: scratch.options.directory)
         }
-        #expect(found.mentions("holds a database"))
+        #expect(found.mentions("already contains a database"))
         #expect(try scratch.open().get("a") == "1")
     }
 }

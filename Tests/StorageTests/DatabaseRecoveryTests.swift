@@ -134,7 +134,7 @@ import Testing
         try FileManager.default.removeItem(atPath: scratch.options.directory + "/CURRENT")
         try recover(scratch).close()
         let error = try failure { _ = try scratch.open() }
-        #expect(error.mentions("has not ended"))
+        #expect(error.mentions("was interrupted"))
         let storage = try recover(scratch)
         #expect(try storage.countKeys() == Self.count)
         try storage.endRecovery()

@@ -32,7 +32,7 @@ import Testing
         let error = try failure { try scratch.open().close() }
         #expect(error.name == "corrupt")
         #expect(error.mentions(word), "\(error)")
-        #expect(error.mentions("its replicas serve without it"))
+        #expect(error.mentions("the other replicas serve without it"))
     }
 
     @Test func `a whole log opens, however often its files were changed`() throws {

@@ -59,7 +59,7 @@ import Testing
         try Damage.flipBit(wal, at: 0.5)
         let error = try failure { _ = try scratch.open() }
         #expect(error.name == "corrupt")
-        #expect(error.mentions("its replicas serve without it"))
+        #expect(error.mentions("the other replicas serve without it"))
     }
 
     /// 2,000 keys in tables, nothing in the WAL.

@@ -111,7 +111,7 @@ import Testing
         let done = Self.listing(of: [1]).text
         let checked = run("--check", "/b", replies: [Self.status, done, done])
         #expect(checked.outcome.status == .failed)
-        #expect(checked.outcome.complaint.contains("backup 'monday' lacks that of node 2"))
+        #expect(checked.outcome.complaint.contains("backup 'monday' lacks the part of node 2"))
     }
 
     @Test func `a member that does not answer matters only if nobody sees its folder`() {

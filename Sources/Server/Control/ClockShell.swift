@@ -85,7 +85,7 @@ final class ClockShell {
         case .judged(let judgement): judged(judgement)
         case .moved(let ms):
             services.log.warn(
-                "the members' common clock has moved", ["ms": .integer(Int(ms))])
+                "the cluster clock has shifted", ["ms": .integer(Int(ms))])
         }
     }
 
@@ -98,11 +98,13 @@ final class ClockShell {
         case .sound where !wasKnown: break
         case .sound:
             services.log.error(
-                "this node's clock is near the members' again: the node coordinates", [:])
+                "this node's clock agrees with the cluster clock again: it coordinates requests",
+                [:])
         case .ahead(let ms), .behind(let ms):
             let isAhead = judgement == .ahead(ms)
             services.log.error(
-                "this node's clock is wrong: the node does not coordinate until it is set right",
+                "this node's clock is wrong: it coordinates no requests until the clock is "
+                    + "corrected",
                 [
                     isAhead ? "ahead_ms" : "behind_ms": .integer(Int(clamping: ms)),
                     "bound_ms": .integer(host.configuration.clockDriftMsMax),

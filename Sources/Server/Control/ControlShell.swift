@@ -107,7 +107,8 @@ final class ControlShell {
             guard let self else { return }
             if let reason {
                 services.log.warn(
-                    "the cluster did not take this node's addresses", ["reason": .text(reason)])
+                    "failed to update this node's addresses in the topology",
+                    ["reason": .text(reason)])
             }
             host.loop.after(ms: reason == nil ? 0 : Self.moveAgainMs) { [weak self] in
                 self?.isMoving = false
@@ -262,7 +263,7 @@ final class ControlShell {
         case .accepted(let id): finish(id, nil)
         case .refused(let id, let reason): finish(id, reason)
         case .report(let text):
-            services.log.error("conflict of topologies", ["reason": .text(text)])
+            services.log.error("topology conflict", ["reason": .text(text)])
         case .diverged(let reason): services.fail(reason)
         case .observed(let observation): log(observation)
         }
@@ -281,10 +282,10 @@ final class ControlShell {
     private func log(_ observation: ControlPlane.Observation) {
         switch observation {
         case .led(let term):
-            services.log.info("this node leads the members", ["term": .integer(Int(term))])
+            services.log.info("this node is now the Raft leader", ["term": .integer(Int(term))])
         case .followed(let term):
             services.log.info(
-                "this node no longer leads the members", ["term": .integer(Int(term))])
+                "this node is no longer the Raft leader", ["term": .integer(Int(term))])
         case .applied: break
         }
     }
@@ -298,7 +299,7 @@ final class ControlShell {
 
     private func store(_ write: RaftWrite) {
         let facts = facts
-        store("what was agreed on", { () throws(StorageError) in try facts.store(write) }) {
+        store("the Raft state", { () throws(StorageError) in try facts.store(write) }) {
             $0.queue.persisted()
             $0.carryOut()
         }
@@ -356,7 +357,7 @@ final class ControlShell {
                 services.run(on: loop) { done(confined.value) }
             } catch {
                 guard case .full = error else { services.fail(error.description) }
-                services.log.error("the disk has no room", ["for": .text(what)])
+                services.log.error("the disk is full", ["for": .text(what)])
                 services.run(on: loop) { confined.value.storeLater(what, write, done: done) }
             }
         }
@@ -381,7 +382,7 @@ final class ControlShell {
         if let reason = topology.reasonToEnd(of: host.number) {
             let hasLeft = host.topology.member(host.number)?.isLeaving ?? false
             guard hasLeft else { services.fail(reason) }
-            services.log.info("this node has left its cluster, and ends", [:])
+            services.log.info("this node has left its cluster and is exiting", [:])
             return services.requestStop()
         }
         clock.prepare(for: topology)
@@ -418,7 +419,7 @@ final class ControlShell {
         for member in topology.members
         where member.isLost && before.member(member.number)?.isLost == false {
             services.log.warn(
-                "a member is given up: the cluster goes on without it",
+                "a member is declared lost: the cluster continues without it",
                 ["node": .integer(Int(member.number.rawValue)), "id": .describing(member.id)])
         }
         for member in before.members where topology.member(member.number) == nil {
@@ -428,7 +429,7 @@ final class ControlShell {
         }
         if let plan = topology.plan, plan != before.plan {
             services.log.info(
-                plan.isAborted ? "the plan is aborted" : "partitions are planned to move",
+                plan.isAborted ? "the plan is aborted" : "a rebalance is planned",
                 [
                     "plan": .integer(Int(clamping: plan.number)), "state": .text("\(plan.state)"),
                     "vnodes": .integer(plan.moves),
@@ -444,7 +445,7 @@ final class ControlShell {
                 ["feature_level": .integer(Int(topology.featureLevel.rawValue))])
         }
         if topology.n != before.n {
-            services.log.info("keys get another number of replicas", ["n": .integer(topology.n)])
+            services.log.info("the replication factor has changed", ["n": .integer(topology.n)])
         }
         if topology.flushStamp > before.flushStamp {
             services.log.warn("all data of the cluster is flushed", [:])
@@ -510,11 +511,11 @@ extension Topology {
         let what: String
         switch standing(of: number) {
         case .member: return nil
-        case .lost: what = "was given up by its cluster"
+        case .lost: what = "was declared lost by its cluster"
         case .removed, .unknown: what = "was removed from its cluster"
         }
-        return "this node (number \(number)) \(what), at epoch \(epoch): it serves nothing any "
-            + "more; start it with an empty data-dir to join as a new one"
+        return "this node (number \(number)) \(what), at epoch \(epoch): it no longer serves "
+            + "requests; start it with an empty data-dir to join as a new member"
     }
 }
 

@@ -115,9 +115,9 @@ final class DetectorShell {
         guard let member = host.topology.member(node) else { return }
         let text =
             switch liveness {
-            case .alive: "a member gives signs of life again"
-            case .suspect: "a member gives no signs of life"
-            case .dead: "a member is taken for dead"
+            case .alive: "a member is alive again"
+            case .suspect: "a member is suspected to have failed"
+            case .dead: "a member is declared dead"
             }
         services.log.log(
             liveness == .dead ? .warn : .info, text,

@@ -280,7 +280,7 @@ struct NodeFacts: Sendable {
 
     func write(_ batch: borrowing WriteBatch) throws(StorageError) {
         guard try storage.write(batch, mayStall: true) == .written else {
-            throw .full(reason: "the disk has no room for the node's own records")
+            throw .full(reason: "no disk space for the node's metadata")
         }
         try storage.sync()
     }

@@ -40,10 +40,11 @@ extension BulkWork {
 
     private static func tell(_ error: StorageError, _ services: NodeServices) {
         if error.isDamage {
-            services.noteDamage("records of a partition on its way cannot be read", error)
+            services.noteDamage("cannot read records of a partition that is being streamed", error)
         } else {
             services.log.warn(
-                "a partition on its way is copied key by key", ["reason": .describing(error)])
+                "bulk transfer failed: streaming the partition key by key",
+                ["reason": .describing(error)])
         }
     }
 }

@@ -60,7 +60,7 @@ final class LateWriter: Sendable {
             done()
         }
         if !isAccepted {
-            failed(.full(reason: "too many batches wait for the disk"))
+            failed(.full(reason: "too many write batches are waiting for the disk"))
         }
     }
 

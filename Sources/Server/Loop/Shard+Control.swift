@@ -20,7 +20,7 @@ extension Shard: ControlHost {
         for node in change.found {
             guard let member = topology.member(node) else { continue }
             services.log.info(
-                "a member can be reached",
+                "a member is reachable",
                 [
                     "node": .integer(Int(node.rawValue)), "address": .text(member.peerAddress),
                     "zone": .text(member.zone),
@@ -30,7 +30,7 @@ extension Shard: ControlHost {
         for node in change.lost {
             guard let member = topology.member(node) else { continue }
             services.log.warn(
-                "a member cannot be reached",
+                "a member is unreachable",
                 ["node": .integer(Int(node.rawValue)), "address": .text(member.peerAddress)])
         }
     }

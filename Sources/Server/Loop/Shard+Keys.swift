@@ -46,7 +46,7 @@ extension Shard: KeyHost {
             return try scan.readPage(
                 services.storage, flushed: flushed, nowMs: services.clock.nowMs()
             ) { error in
-                services.noteDamage("a scan passes damage", error)
+                services.noteDamage("a scan skipped corrupt data", error)
             }
         } catch {
             services.noteDamage("the keys cannot be scanned", error)

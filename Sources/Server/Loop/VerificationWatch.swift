@@ -52,9 +52,9 @@ struct VerificationWatch {
         guard status.undecidedKeys > undecidedKeys else { return }
         undecidedKeys = status.undecidedKeys
         services.log.error(
-            "cannot tell whether some keys of this directory were deleted: the other replicas "
-                + "cannot read them. Repair or restore one of those, or discard this node's copy "
-                + "by starting it with an empty data-dir and '--recover yes'", [:])
+            "cannot determine whether some keys in this directory were deleted: the other "
+                + "replicas cannot read them. Repair or restore one of those, or discard this "
+                + "node's copy by starting it with an empty data-dir and '--recover yes'", [:])
     }
 
     private func logAlone() {

@@ -88,7 +88,7 @@ struct Admittance {
         }
         let newest = readmission(topology)
         guard newest.candidate == asked.candidate, newest.witnesses == asked.witnesses else {
-            return .refused("the cluster's members keep changing: try again", mayPass: true)
+            return .refused("the cluster's membership keeps changing: try again", mayPass: true)
         }
         var runningAt: String?
         if let member = newest.candidate {

@@ -31,19 +31,19 @@ extension Configuration {
         if let doubt = QuorumReport(quorums).doubt(n: n) { doubts.append(doubt) }
         if self.n != n {
             doubts.append(
-                "'n' is \(self.n) here, but the cluster has \(n), and keeps that: "
-                    + "'martletctl replicas' changes it")
+                "'n' is \(self.n) here, but the cluster has \(n), which takes precedence: change "
+                    + "it with 'martletctl replicas'")
         }
         let count = topology.partitioning.count
         if partitions != count {
             doubts.append(
-                "'partitions' is \(partitions) here, but the cluster has \(count), and keeps that: "
-                    + "'martletctl partitions' splits them")
+                "'partitions' is \(partitions) here, but the cluster has \(count), which takes "
+                    + "precedence: split them with 'martletctl partitions'")
         }
         if let known = topology.member(own), known.zone != zone || known.weight != weight {
             doubts.append(
-                "the cluster knows this node with zone '\(known.zone)' and weight \(known.weight), "
-                    + "and goes by that: not by '\(zone)' and \(weight), as it is set now")
+                "the cluster has this node with zone '\(known.zone)' and weight \(known.weight), "
+                    + "which take precedence over the configured '\(zone)' and \(weight)")
         }
         return doubts
     }

@@ -50,9 +50,9 @@ extension Node {
             {
                 guard SystemClock.monotonicNs() < endNs else {
                     throw StartFailure(
-                        "this node runs already, at \(place): this data-dir is a copy of its. To "
-                            + "look at a backup beside the live cluster, restore the folder of all "
-                            + "members, which founds a separate cluster")
+                        "this node is already running at \(place): this data-dir is a copy of "
+                            + "that node's. To inspect a backup beside the live cluster, restore "
+                            + "the folder of all members, which creates a separate cluster")
                 }
                 Pause.milliseconds(500)
             }

@@ -126,7 +126,7 @@ extension Node {
             throw StartFailure(error.description)
         }
         log.info(
-            joined == nil ? "founded a cluster" : "joined a cluster",
+            joined == nil ? "bootstrapped a new cluster" : "joined a cluster",
             [
                 "cluster": .describing(topology.clusterID), "n": .integer(topology.n),
                 "partitions": .integer(topology.partitioning.count),
@@ -156,7 +156,7 @@ extension Node {
                 featureLevel: level)
         }
         if let defect = before.keyspaces.defect(n: n) {
-            throw StartFailure("the backup does not go with 'n' = \(n): \(defect)")
+            throw StartFailure("the backup is incompatible with 'n' = \(n): \(defect)")
         }
         return .founded(
             by: description, clusterID: clusterID, n: n, partitions: partitions,
@@ -173,13 +173,13 @@ extension Node {
         do throws(StorageError) {
             guard let authority = try facts.soleAuthority() else {
                 throw StorageError.corrupt(
-                    reason: "\(configuration.dataDirectory): what this node has agreed on with "
-                        + "the others is lost: start it with an empty data-dir to join as a new "
-                        + "one")
+                    reason:
+                        "\(configuration.dataDirectory): this node's Raft state is lost: start it "
+                        + "with an empty data-dir to join as a new member")
             }
             let consensus = RaftStored(agreedOn: topology, voters: [authority])
             try facts.begin(topology, consensus)
-            log.info("the topology is agreed on by a log from now on", [:])
+            log.info("initialized the Raft log from the stored topology", [:])
             return consensus
         } catch {
             throw StartFailure(error.description)
@@ -200,8 +200,8 @@ extension Node {
         }
         guard holdsData else { return }
         throw StartFailure(
-            "\(configuration.dataDirectory): holds data, but does not say of which cluster: give "
-                + "the node an empty data-dir")
+            "\(configuration.dataDirectory): contains data but no cluster identity: give the node "
+                + "an empty data-dir")
     }
 
     /// An empty directory is a fresh volume, but one with RocksDB's identity file and no database
@@ -212,9 +212,9 @@ extension Node {
             FileSystem.exists(path + "/IDENTITY"), !RocksDBStorage.isThere(in: path)
         else { return }
         throw StartFailure(
-            "\(path): has the remains of a database, but holds nothing of a cluster: if its content "
-                + "was lost, start the node with 'join' and 'recover yes'; to found a new cluster, "
-                + "empty the directory, or start once with 'found yes'")
+            "\(path): has the remains of a database, but no cluster metadata: if its content was "
+                + "lost, start the node with 'join' and 'recover yes'; to bootstrap a new "
+                + "cluster, empty the directory, or start once with 'found yes'")
     }
 
     private static func mayFound(_ facts: NodeFacts) throws(StartFailure) -> Bool {
@@ -243,8 +243,8 @@ extension Node {
             throw StartFailure("\(configuration.dataDirectory): \(reason)")
         }
         throw StartFailure(
-            "\(configuration.dataDirectory): this node was removed from its cluster; "
-                + "start it with an empty data-dir to join as a new one")
+            "\(configuration.dataDirectory): this node was removed from its cluster; start it "
+                + "with an empty data-dir to join as a new member")
     }
 
     /// The last run may have ended between hearing of a flush and dropping what it covers.
@@ -256,7 +256,7 @@ extension Node {
         } catch {
             throw StartFailure(error.description)
         }
-        log.info("finished a flush that the last run had begun", [:])
+        log.info("completed a flush that the previous run had started", [:])
     }
 
     static func readPast(
@@ -271,15 +271,15 @@ extension Node {
         }
         if past.isDoubtful, !storage.isRecovered {
             log.warn(
-                "the data directory is not where the last run left it: a copy, or restored. This "
-                    + "node serves and votes once it has been compared with the others", [:])
+                "the data directory was copied or restored: this node serves and votes once its "
+                    + "data has been compared with the other replicas", [:])
         }
         if past.wasUnclean {
             log.warn(
-                "recovered: the last run did not end in order",
+                "recovered after an unclean shutdown",
                 ["unclean_starts": .integer(Int(clamping: past.uncleanStarts))])
         } else if past.topology != nil {
-            log.info("recovered: the last run ended in order", [:])
+            log.info("recovered after a clean shutdown", [:])
         } else {
             log.info("the data directory is new", ["id": .describing(past.nodeID)])
         }
@@ -296,7 +296,7 @@ extension Node {
             try ShutdownMarker.end(storage)
             try storage.closeInOrder()
         } catch {
-            log.error("the data could not be closed in order", ["reason": .describing(error)])
+            log.error("failed to close the database", ["reason": .describing(error)])
             storage.close()
         }
     }

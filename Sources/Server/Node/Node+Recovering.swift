@@ -61,15 +61,15 @@ extension Node {
         let seeds = try JoinList(configuration, sockets)
         guard !seeds.isFounder else {
             throw StartFailure(
-                "\(configuration.dataDirectory): does not say which member this node is: name "
-                    + "another one with 'join', which knows; a node that was alone says 'found "
-                    + "yes' besides")
+                "\(configuration.dataDirectory): does not record which member this node is: name "
+                    + "another member with 'join'; if this was the only node, also set "
+                    + "'found yes'")
         }
         var random = SeededRandom.fromSystem()
         let description = describe(configuration, sockets, id: UniqueID(using: &random))
         let joining = Joining(.look, configuration, seeds, at: sockets, description, log)
         guard let topology = try joining.run(founding: .never) else {
-            throw StartFailure("no member tells which one this node is")
+            throw StartFailure("no member could identify this node")
         }
         return (
             try topology.member(
@@ -93,9 +93,9 @@ extension Topology {
         if found.count == 1 { return found[0] }
         let reason = found.isEmpty ? "no member" : "more than one member"
         throw StartFailure(
-            "\(reason) of the cluster is known at \(address), this node's 'peer-listen': say which "
-                + "one it is by '--recover NODE' (\(places)), or start it without 'recover' as a new "
-                + "one")
+            "\(reason) of the cluster is registered at \(address), this node's 'peer-listen': "
+                + "select one with '--recover NODE' (\(places)), or start without 'recover' to "
+                + "join as a new member")
     }
 
     private var places: String {

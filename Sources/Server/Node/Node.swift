@@ -109,7 +109,7 @@ public final class Node {
         let doubts = configuration.doubts(topology, as: number)
         guard !doubts.isEmpty else { return }
         log.warn(
-            "settings may not do what is meant",
+            "configuration warning",
             ["doubts": .text(doubts.joined(separator: "; "))])
     }
 
@@ -130,7 +130,7 @@ public final class Node {
         loop.perform {
             _ = SignalWatcher(.hangUp, loop: loop) {
                 if tls.mode != .no, workers.submit({ tls.reload() }) { return }
-                log.info("hang-up ignored: settings are changed by CONFIG SET", [:])
+                log.info("SIGHUP does not reload settings: change them with CONFIG SET", [:])
             }
             let poll = Timer(loop: loop) {
                 if tls.mode != .no { _ = workers.submit { tls.poll() } }
@@ -167,7 +167,7 @@ public final class Node {
             topology: topology, addresses: addresses, startedAt: now, access: access, hosts: hosts,
             mailboxes: mailboxes, tls: tls,
             fail: { reason in
-                log.error("the node cannot go on", ["reason": .text(reason)])
+                log.error("fatal error: the node is exiting", ["reason": .text(reason)])
                 StandardError.write("martlet: \(reason.printable)\n")
                 ProcessExit.now(status: 1)
             }, requestStop: requestStop)
@@ -404,7 +404,7 @@ public final class Node {
             for host in services.hosts { host.loop.stop() }
             try storage.closeInOrder()
         } catch {
-            services.fail("the data could not be closed in order: \(error)")
+            services.fail("failed to close the database: \(error)")
         }
         log.info("stopped", [:])
     }

@@ -29,7 +29,7 @@ extension NodeServices: ClientServices {
         if let seat = clients.add(max: clientsMax) { return seat }
         socket.refuse(Self.tooManyClients)
         log.warn(
-            "refused a client: as many as may be are connected",
+            "connection refused: maxclients reached",
             ["clients_max": .integer(clientsMax)])
         return nil
     }

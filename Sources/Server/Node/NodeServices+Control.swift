@@ -59,7 +59,7 @@ extension NodeServices: ControlServices {
         epochCeiling.note(reachedMs: horizonMs)
         guard hasForgotten else { return }
         log.warn(
-            "the node has forgotten some of its writes; it goes on under new actors",
+            "this node has lost some of its own writes; it continues with new actors",
             ["horizon_ms": .integer(Int(horizonMs))])
     }
 }

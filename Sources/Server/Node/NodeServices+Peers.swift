@@ -16,7 +16,7 @@ extension NodeServices: PeerServices {
             topology.members.count == 1,
             let reason = founding.giveUp(for: hello.clusterID, heard: address.description)
         else { return }
-        log.error("founding is given up", ["reason": .text(reason)])
+        log.error("cluster bootstrap abandoned", ["reason": .text(reason)])
         suspend(reason)
         let facts = NodeFacts(storage: storage)
         let fail = fail
@@ -24,7 +24,7 @@ extension NodeServices: PeerServices {
             do throws(StorageError) {
                 try facts.store(foreignCluster: hello.clusterID)
             } catch {
-                fail("what this node has heard of another cluster cannot be kept: \(error)")
+                fail("failed to store that another cluster lists this address: \(error)")
             }
         }
     }
@@ -63,8 +63,9 @@ extension NodeServices: PeerServices {
     func noteCopy(of node: NodeNumber, _ address: String, life: UInt64, nowNs: UInt64) {
         guard lives.isCopy(of: life, nowNs: nowNs) else { return }
         fail(
-            "this node runs already, at \(address), as node \(node) says: this data-dir is a copy "
-                + "of its; give each node a data-dir of its own, an empty one to join as a new one")
+            "this node is already running at \(address), according to node \(node): this data-dir "
+                + "is a copy of that node's; give each node its own data-dir, an empty one to "
+                + "join as a new member")
     }
 
     /// A member remembers a run of this node that the data directory does not: votes, entries and
@@ -87,7 +88,7 @@ extension NodeServices: PeerServices {
                 try facts.store(pastLives: lives.pastLives)
                 try facts.store(life: own)
             } catch {
-                fail("this run's number cannot be kept: \(error)")
+                fail("failed to store this node's incarnation: \(error)")
             }
         }
     }
@@ -97,8 +98,8 @@ extension NodeServices: PeerServices {
         guard let topology = try facts.topology() else { return }
         try facts.noteGaps(topology)
         log.warn(
-            "the data directory is an earlier state of this node; its partitions are not served "
-                + "until they have been compared with the other replicas", [:])
+            "the data directory was rolled back to an earlier state; its partitions are not "
+                + "served until they have been compared with the other replicas", [:])
         for mailbox in mailboxes {
             mailbox.send(
                 .call {

@@ -31,9 +31,11 @@ struct Recovery {
             return storage
         } catch {
             guard isWanted, error.isDamage else { throw error }
-            log.error("the data is damaged and is recovered", ["reason": .text(error.reason)])
+            log.error("the data is corrupt: starting recovery", ["reason": .text(error.reason)])
             let (storage, losses) = try RocksDBStorage.recover(options)
-            for loss in losses { log.error("this is damaged or lost", ["what": .text(loss)]) }
+            for loss in losses {
+                log.error("recovery found corrupt or missing data", ["what": .text(loss)])
+            }
             return storage
         }
     }
@@ -59,7 +61,7 @@ struct Recovery {
     func resume(as member: Member, _ topology: Topology) throws(StorageError) {
         try facts.resume(as: member, topology)
         log.warn(
-            "this node takes the place again that it has in the cluster",
+            "this node resumes its existing membership in the cluster",
             ["node": .integer(Int(member.number.rawValue)), "id": .describing(member.id)])
     }
 
@@ -73,8 +75,8 @@ struct Recovery {
         }
         try storage.endRecovery()
         log.warn(
-            "recovered what is readable; the rest comes from the other replicas, who serve until "
-                + "then", [:])
+            "recovered the readable data; the other replicas restore the rest and serve it "
+                + "meanwhile", [:])
     }
 
     /// Takes over the SST files that the database no longer lists: see `Salvage`.
@@ -85,7 +87,9 @@ struct Recovery {
             if history.family != .meta, flushed == nil { flushed = lastFlush }
             return Salvage.resolve(history, current: current, flushed: flushed ?? .zero)
         }
-        for loss in losses { log.error("this is damaged or lost", ["what": .text(loss)]) }
+        for loss in losses {
+            log.error("recovery found corrupt or missing data", ["what": .text(loss)])
+        }
     }
 
     /// As far as the directory still knows.

@@ -39,11 +39,11 @@ struct Restoration {
         guard !configuration.restore.isEmpty else {
             guard isUnderWay else { return }
             throw StartFailure(
-                "\(directory): a start that was to fill it from a backup has not ended: start it "
-                    + "with 'restore' again, or remove the directory")
+                "\(directory): a restore from a backup was interrupted: start the node with "
+                    + "'restore' again, or remove the directory")
         }
         guard isUnderWay || !RocksDBStorage.isThere(in: directory) else {
-            return log.info("'restore' is passed over: there is data already", [:])
+            return log.info("'restore' is ignored: the data directory is not empty", [:])
         }
         begun()
         let restoration = Restoration(
@@ -53,8 +53,8 @@ struct Restoration {
         if BackupFolder.isThere(in: path) { return try restoration.restoreMember(from: path, name) }
         guard configuration.join.isEmpty else {
             throw StartFailure(
-                "'restore': all members' backups make a new cluster: start this node without "
-                    + "'join', and have others join it")
+                "'restore': restoring all members' backups creates a new cluster: start this node "
+                    + "without 'join', then join the other nodes to it")
         }
         try restoration.restoreAll(from: path, name)
     }
@@ -101,7 +101,7 @@ struct Restoration {
     /// Throws the error, unless it is damage that the operator has accepted.
     private func tolerate(_ error: StorageError) throws(StorageError) {
         guard isLenient, error.isDamage else { throw error }
-        log.error("a member's backup is damaged", ["reason": .text(error.reason)])
+        log.error("a member's backup is corrupt", ["reason": .text(error.reason)])
         losses.firstReason = losses.firstReason ?? error.reason
     }
 
@@ -143,11 +143,11 @@ struct Restoration {
         }
         guard let reason = losses.firstReason else {
             return log.warn(
-                "this node begins with a backup",
+                "restore finished with one member's backup",
                 ["node": .integer(part.node ?? 0), "name": .text(choice.name)])
         }
         log.error(
-            "this node begins with a backup that is damaged or incomplete: keys in its lost parts "
+            "restore finished with a backup that is corrupt or incomplete: keys in its lost parts "
                 + "are missing or outdated, unless other replicas have them",
             ["node": .integer(part.node ?? 0), "name": .text(choice.name), "reason": .text(reason)])
     }
@@ -163,11 +163,11 @@ struct Restoration {
             let count = try merge(choice.parts, from: path)
             guard let reason = losses.firstReason else {
                 return log.warn(
-                    "this node begins with all data of a cluster's backup",
+                    "restore finished with all data of a cluster's backup",
                     ["members": .integer(count), "name": .text(choice.name)])
             }
             log.error(
-                "this node begins with only part of a cluster's backup: keys that no other "
+                "restore finished with only part of a cluster's backup: keys that no other "
                     + "member's part holds are missing or outdated",
                 ["members": .integer(count), "name": .text(choice.name), "reason": .text(reason)])
         } catch {
@@ -235,11 +235,11 @@ struct Restoration {
             }
             keys += records.count
             guard try storage.write(batch, mayStall: true) == .written else {
-                throw .full(reason: "\(path) does not fit in")
+                throw .full(reason: "not enough space to restore \(path)")
             }
         }
         log.info(
-            "a member's data is taken over",
+            "imported a member's data",
             ["node": .integer(part.node ?? 0), "records": .integer(keys)])
         return topology
     }
@@ -288,7 +288,7 @@ struct Restoration {
         let free = try RocksDBStorage.freeBytes(for: directory)
         guard free < bytes + options.freeBytesMin else { return }
         throw .full(
-            reason: "the backup takes up to \(bytes >> 20) MiB in \(directory), where "
+            reason: "the backup needs up to \(bytes >> 20) MiB in \(directory), but only "
                 + "\(free >> 20) MiB are free")
     }
 }

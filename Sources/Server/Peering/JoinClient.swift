@@ -126,7 +126,7 @@ final class JoinClient: StreamHandler {
     func streamReceived(_ stream: TCPStream, _ bytes: Span<UInt8>) {
         guard isProven || !Self.isOtherPort(bytes) else {
             return finish(
-                .refused("this is not where nodes talk: name the member's 'peer-listen'"))
+                .refused("this is not a peer port: use the member's 'peer-listen'"))
         }
         reader.append(bytes)
         while !stream.isClosed {
@@ -154,11 +154,11 @@ final class JoinClient: StreamHandler {
 
     private func outcome(ofProbe payload: [UInt8]) -> Outcome {
         guard case .copy(let address, let life, let code)? = try? PeerHandshake.decode(payload)
-        else { return .failed("no other run is known there") }
+        else { return .failed("no other instance of this node is known there") }
         let expected = Cryptography.hmacSHA256(
             key: secret, message: PeerHandshake.notice(to: hello, life: life, address: address))
         return Cryptography.constantTimeEquals(code, expected)
-            ? .copy(address) : .refused("its 'cluster-secret' is another one")
+            ? .copy(address) : .refused("its 'cluster-secret' differs from this node's")
     }
 
     private func greet(_ payload: [UInt8], _ stream: TCPStream) {
@@ -175,7 +175,7 @@ final class JoinClient: StreamHandler {
                         acceptorNonce: welcome.nonce))
             }
             guard Cryptography.constantTimeEquals(welcome.code, code(.acceptor)) else {
-                return finish(.refused("its 'cluster-secret' is another one"))
+                return finish(.refused("its 'cluster-secret' differs from this node's"))
             }
             isProven = true
             reader.sizeMax = Self.topologySizeMax
@@ -196,7 +196,7 @@ final class JoinClient: StreamHandler {
     private func receiveFrame(_ payload: [UInt8]) {
         guard var messages = try? PeerPayloadReader(payload),
             let first = try? messages.next(), case .control(let bytes) = first
-        else { return finish(.failed("its answer cannot be decoded")) }
+        else { return finish(.failed("its response cannot be decoded")) }
         let message: ControlMessage
         do {
             message = try ControlMessage(decoding: bytes)
@@ -213,7 +213,7 @@ final class JoinClient: StreamHandler {
         case .joinRequest, .propose, .prepare, .prepared, .release, .adopted, .fetch,
             .detector, .consensus, .addresses, .survey, .surveyed, .clock, .inquiry, .progress,
             .statistics, .levelRequest, .announcement, .obstacles:
-            finish(.failed("its answer makes no sense"))
+            finish(.failed("it sent an unexpected response"))
         }
     }
 }

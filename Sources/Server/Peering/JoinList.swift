@@ -45,7 +45,7 @@ struct JoinList {
         isFounder = configuration.join.isEmpty || hasOwn && configuration.isFounding
         guard members.isEmpty, !isFounder else { return }
         throw StartFailure(
-            "'join' names only this node itself: name another member, or leave 'join' out to make "
+            "'join' names only this node itself: name another member, or omit 'join' to bootstrap "
                 + "a new cluster")
     }
 

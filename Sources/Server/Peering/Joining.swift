@@ -117,7 +117,7 @@ struct Joining {
                 noteWait("\(seed): \(reason)")
                 if reasons.updateValue(reason, forKey: seed) != reason {
                     log.warn(
-                        "a seed does not let this node in yet; trying on",
+                        "a seed has not admitted this node yet; retrying",
                         ["address": .describing(seed), "reason": .text(reason)])
                 }
             }

@@ -98,7 +98,9 @@ final class PeerConnection: StreamHandler {
 
     /// Another run of the node has taken its place.
     func leaveRun(of id: UniqueID, before life: UInt64) {
-        if let run, run.id == id, run.life < life { drop("a later run of the node has come") }
+        if let run, run.id == id, run.life < life {
+            drop("superseded by a newer incarnation of the node")
+        }
     }
 
     func secondPassed() {
@@ -173,12 +175,12 @@ final class PeerConnection: StreamHandler {
         let hello: PeerHandshake.Hello
         do {
             guard case .hello(let decoded) = try PeerHandshake.decode(payload) else {
-                return drop("the handshake is out of order")
+                return drop("unexpected handshake message")
             }
             hello = decoded
         } catch {
             guard case .unknownVersion(let version) = error else {
-                return drop("not a hello: \(error)")
+                return drop("invalid handshake: \(error)")
             }
             return reject(PeerHandshake.refusal(ofVersion: version), stream)
         }
@@ -248,7 +250,7 @@ final class PeerConnection: StreamHandler {
                 return reject("this is another cluster", stream)
             }
             guard services.admit(hello.nodeID, life: hello.life) else {
-                return drop("a later run of the node has come")
+                return drop("superseded by a newer incarnation of the node")
             }
             run = (hello.nodeID, hello.life)
             // A member that this node's topology does not show yet is ahead of it; its frames'
@@ -263,7 +265,7 @@ final class PeerConnection: StreamHandler {
             castOutIfGone()
             guard case .outcast = state else { return }
             services.log.warn(
-                "a node that was removed from the cluster has come back",
+                "a node that was removed from the cluster has reconnected",
                 ["node": .integer(Int(hello.number.rawValue)), "address": .describing(stream.peer)])
         }
     }
@@ -296,7 +298,7 @@ final class PeerConnection: StreamHandler {
                 } else if let node {
                     host.route(message, from: node, link: id, messages.header)
                 } else {
-                    return drop("a node that joins sent more than it may")
+                    return drop("a joining node sent a message that only members may send")
                 }
             }
         } catch {

@@ -157,7 +157,9 @@ final class PeerLink: StreamHandler {
 
     /// Another run of the node has taken its place.
     func leaveRun(of id: UniqueID, before later: UInt64) {
-        if id == nodeID, isReady, life < later { drop("a later run of the node has come") }
+        if id == nodeID, isReady, life < later {
+            drop("superseded by a newer incarnation of the node")
+        }
     }
 
     func close() {
@@ -175,7 +177,7 @@ final class PeerLink: StreamHandler {
             services.lives.unlink(nodeID)
         }
         guard silentSeconds > Self.silentSecondsMax else { return }
-        drop("no sign of life for \(Self.silentSecondsMax) s")
+        drop("nothing received for \(Self.silentSecondsMax) s")
     }
 
     private func connect() {
@@ -185,7 +187,7 @@ final class PeerLink: StreamHandler {
             ?? address
         tries += 1
         guard let target = SocketAddress(place) else {
-            note("its address cannot be used")
+            note("its address is invalid")
             return retry()
         }
         state = .connecting
@@ -276,11 +278,11 @@ final class PeerLink: StreamHandler {
             guard isProven(code, hello, life: other, address) else { return }
             services.noteCopy(
                 of: node, address, life: other, nowNs: host.loop.now.monotonicNs)
-            return drop("refused: this node runs already at \(address)")
+            return drop("refused: this node is already running at \(address)")
         case .forgotten(let life, let code):
             guard isProven(code, hello, life: life, nil) else { return }
             services.noteForgotten(life, by: nodeID, host.loop.now)
-            return drop("this node's data directory is an earlier state of it")
+            return drop("this node's data directory was rolled back to an earlier state")
         case .welcome(let welcome):
             let secret = Array(services.configuration.current.clusterSecret.revealed.utf8)
             let expected = Cryptography.hmacSHA256(
@@ -289,7 +291,7 @@ final class PeerLink: StreamHandler {
                     .acceptor, hello: hello, acceptorID: welcome.nodeID,
                     acceptorNonce: welcome.nonce))
             guard Cryptography.constantTimeEquals(welcome.code, expected) else {
-                return drop("the other side does not know this cluster's secret")
+                return drop("the peer has a different 'cluster-secret'")
             }
             let isOther = welcome.nodeID != nodeID || welcome.number != node
             if isOther, host.topology.member(id: welcome.nodeID) != nil {
@@ -312,7 +314,7 @@ final class PeerLink: StreamHandler {
             stream.write(PeerHandshake.frame(.proof(proof)))
             // One of another cluster should know, too, whose address it has.
             if isOther {
-                note("a node that is no member answers there")
+                note("the node at this address is not a member")
                 return stream.closeWhenDrained()
             }
             guard isAdmitted else { return dismiss(stream) }
@@ -321,14 +323,14 @@ final class PeerLink: StreamHandler {
             if purpose == .control {
                 services.noteLink(to: nodeID, life: welcome.life, at: place)
             }
-        case .hello, .proof: return drop("the handshake is out of order")
+        case .hello, .proof: return drop("unexpected handshake message")
         }
     }
 
     /// The member's run is older than one that was met before. It learns that when it dials this
     /// node, and is sent the topology since a restored directory may not know this node.
     private func dismiss(_ stream: TCPStream) {
-        note("a run is there whose place another one has taken")
+        note("the node at this address is a superseded incarnation")
         if purpose == .control {
             var writer = PeerFrameWriter()
             writer.append(.control(ControlMessage.topology(host.topology).encoded()))
@@ -345,7 +347,7 @@ final class PeerLink: StreamHandler {
             key: Array(services.configuration.current.clusterSecret.revealed.utf8),
             message: PeerHandshake.notice(to: hello, life: life, address: address))
         guard Cryptography.constantTimeEquals(code, expected) else {
-            drop("the other side does not know this cluster's secret")
+            drop("the peer has a different 'cluster-secret'")
             return false
         }
         return true
@@ -356,9 +358,10 @@ final class PeerLink: StreamHandler {
         guard let member = host.topology.member(id: other), member.number != host.number else {
             return drop(
                 other == services.nodeID
-                    ? "this node itself is there" : "a node that is no member answers there")
+                    ? "the address leads to this node itself"
+                    : "the node at this address is not a member")
         }
-        drop("node \(member.number) answers there")
+        drop("the address belongs to node \(member.number)")
         services.addresses.met(member.number, at: place, isConnected: false)
         services.look(for: member.number)
     }

@@ -88,13 +88,13 @@ final class StartingNode: AdminBackend {
         switch step.withLock({ $0 }) {
         case .openingStorage:
             guard let log = LogProgress.current(of: dataDirectory) else {
-                return "its data is opened"
+                return "opening the database"
             }
-            return "its log is read, \(log.readBytes >> 20) of \(log.bytes >> 20) MiB"
-        case .restoring: return "the backup is put into its data directory"
-        case .joining: return "it asks members to be taken into their cluster"
-        case .waitingToJoin(let reason): return "it is waiting to join its cluster: \(reason)"
-        case .startingShards: return "its shards begin"
+            return "replaying the write-ahead log, \(log.readBytes >> 20) of \(log.bytes >> 20) MiB"
+        case .restoring: return "restoring the backup"
+        case .joining: return "joining the cluster"
+        case .waitingToJoin(let reason): return "waiting to join its cluster: \(reason)"
+        case .startingShards: return "starting the shards"
         }
     }
 

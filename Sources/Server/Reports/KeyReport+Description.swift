@@ -60,15 +60,15 @@ extension KeyDescription.Silence {
         switch self {
         case .unreachable: "cannot be reached"
         case .noAnswer: "did not answer in time"
-        case .malformed: "answered what cannot be decoded"
-        case .refused(.epoch): "goes by another topology"
-        case .refused(.notReplica): "is no replica of the key by its topology"
+        case .malformed: "sent a response that cannot be decoded"
+        case .refused(.epoch): "uses a different topology epoch"
+        case .refused(.notReplica): "is not a replica of the key in its topology"
         case .refused(.corrupt), .refused(.unreadable): "its copy is corrupt"
         case .refused(.overloaded): "is overloaded"
         case .refused(.diskFull): "its disk is full"
-        case .refused(.late): "it did not come to it in time"
-        case .refused(.clock): "its clock is too far away"
-        case .refused(.leaving): "is about to end"
+        case .refused(.late): "the request timed out in its queue"
+        case .refused(.clock): "its clock offset is too large"
+        case .refused(.leaving): "is shutting down"
         }
     }
 }

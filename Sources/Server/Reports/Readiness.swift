@@ -38,7 +38,7 @@ struct Readiness {
             guard let loop else { return "shard \(index) has not started yet" }
             let silenceNs = nowNs - min(nowNs, loop.heardNs)
             if silenceNs > Reachability.silenceNsMax {
-                return "shard \(index) has been silent for \(silenceNs / 1_000_000_000) s"
+                return "shard \(index) has been unresponsive for \(silenceNs / 1_000_000_000) s"
             }
         }
         return nil
@@ -56,7 +56,7 @@ struct Readiness {
             guard let sinceNs = loop?.uninformedNs else { return true }
             return nowNs < sinceNs + Self.uninformedNsMax
         }
-        return isInformed ? nil : "the other members have not told yet by what they serve"
+        return isInformed ? nil : "waiting for the other members to confirm the topology epoch"
     }
 
     private var diskObstacle: String? {
@@ -69,7 +69,7 @@ struct Readiness {
         }
         guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
         guard state.damageNs != nil else { return nil }
-        return "the disk gives damaged data: other replicas stand in for what is lost here"
+        return "data on this disk is corrupt: other replicas serve the affected keys"
     }
 
     /// What unverified partitions are waiting for, and how to end the wait.
@@ -95,9 +95,11 @@ struct Readiness {
     }
 
     private var clientObstacle: String? {
-        guard state.takesClients else { return "the node is starting: it lets no clients in yet" }
+        guard state.takesClients else {
+            return "the node is starting: it does not accept clients yet"
+        }
         guard clients >= clientsMax else { return nil }
-        return "\(clients) clients are connected, and no more are let in ('maxclients')"
+        return "\(clients) clients are connected, which is the limit ('maxclients')"
     }
 }
 

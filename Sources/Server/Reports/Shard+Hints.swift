@@ -9,14 +9,14 @@ extension Shard {
         switch notice {
         case .delivered(let target, let records, let left):
             services.log.info(
-                "handed over what a member had missed",
+                "delivered hints to a member",
                 [
                     "node": .integer(Int(target.rawValue)), "shard": .integer(index),
                     "hints": .integer(records), "left": .integer(left),
                 ])
         case .dropped(let target, let partition, let records, let bound):
             services.log.warn(
-                "hints for a member were dropped: it stays behind until it is repaired",
+                "hints for a member were dropped: it has stale data until anti-entropy repairs it",
                 [
                     "node": .integer(Int(target.rawValue)),
                     "partition": .integer(partition.index), "hints": .integer(records),

@@ -62,7 +62,7 @@ extension ClientSession {
     fileprivate func evict() {
         let node = desk.node
         node.log.warn(
-            "closed the client that held most: all together reached client-memory",
+            "closed the client with the largest buffers: client-memory exceeded",
             [
                 "client": .text(info.address), "held_bytes": .integer(heldBytes),
                 "all_bytes": .integer(node.clients.bufferedBytes),

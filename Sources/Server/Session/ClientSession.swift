@@ -203,7 +203,8 @@ final class ClientSession: StreamHandler {
     /// Somebody's `join` names this port.
     private func refuseNode() {
         desk.node.log.warn(
-            "a node has dialled the clients' port", ["address": .text(info.address)])
+            "a node connected to the client port instead of 'peer-listen'",
+            ["address": .text(info.address)])
         answer(.error("ERR clients connect here, and nodes to 'peer-listen'"))
         isClosing = true
         if pending.isEmpty { finish() }
@@ -250,7 +251,7 @@ final class ClientSession: StreamHandler {
                 if pending.isEmpty { finish() }
             case .crossProtocolAttack:
                 desk.node.log.warn(
-                    "closed a connection that speaks HTTP on the clients' port",
+                    "closed a connection that speaks HTTP on the client port",
                     ["client": .text(info.address)])
                 isClosing = true
                 stream?.close()

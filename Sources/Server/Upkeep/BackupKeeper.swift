@@ -71,8 +71,8 @@ final class BackupKeeper: Sendable {
         }
         guard isFree, thread.submit({ [self] in carryOut(order, in: begun.folder) }) else {
             throw .unavailable(
-                "node \(node) is at another backup: wait for it, or end it by 'martletctl backup "
-                    + "--stop'")
+                "node \(node) is running another backup: wait for it, or stop it with 'martletctl "
+                    + "backup --stop'")
         }
         return begun
     }
@@ -85,7 +85,7 @@ final class BackupKeeper: Sendable {
 
     /// Before the storage is closed.
     func shutdown() {
-        _ = stop("the node stops")
+        _ = stop("the node is stopping")
         // Who only reads a backup does not touch the storage, and ends with the process.
         if report.state == .copying { thread.shutdown() }
     }
@@ -211,7 +211,7 @@ final class BackupKeeper: Sendable {
         try checkOwner(of: folder, is: node)
         guard !folder.parts.contains(where: { $0.note?.name == name }) else {
             state.withLock { $0.report.cause = .nameTaken }
-            throw .refused(reason: "\(folder.path) has a backup '\(name)' already")
+            throw .refused(reason: "\(folder.path) already has a backup '\(name)'")
         }
         let pace = Pace()
         try folder.add(storage, note: note.json.text) { [self] bytes in
@@ -222,7 +222,7 @@ final class BackupKeeper: Sendable {
             guard services.reachability.current.topology.epoch == topology.epoch else {
                 state.withLock { $0.report.cause = .topologyChanged }
                 throw .refused(
-                    reason: "members or partitions have changed meanwhile: make it again")
+                    reason: "the topology changed during the backup: run it again")
             }
             // From here on a shutdown does not wait.
             state.withLock { $0.report.state = .checking }

@@ -76,7 +76,7 @@ struct BlockMender: Sendable {
         for damage in ready { count += try services.storage.giveUp(damage.blocks) }
         mended += ready
         services.log.warn(
-            "damaged blocks are given up: what no other replica held of them is lost",
+            "dropped corrupt blocks: keys in them that no other replica had are lost",
             ["blocks": .integer(count), "left": .integer(waiting.count)])
     }
 
@@ -88,7 +88,7 @@ struct BlockMender: Sendable {
         let dropped = try Self.drop(found.filter { $0.family != .objects }, from: services.storage)
         if dropped > 0 {
             services.log.warn(
-                "dropped corrupt blocks of hints or Merkle trees; anti-entropy makes up for them",
+                "dropped corrupt blocks of hints or Merkle trees; anti-entropy repairs the loss",
                 ["blocks": .integer(dropped)])
         }
         waiting = found.filter { $0.family == .objects }.map { blocks in

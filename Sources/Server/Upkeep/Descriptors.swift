@@ -38,7 +38,7 @@ final class Descriptors: Sendable {
         allowed = Atomic(min(configuration.clientsMax, shares.clients))
         guard clientsMax < configuration.clientsMax else { return }
         log.warn(
-            "the limit of open files leaves room for fewer clients than maxclients",
+            "the open file limit allows fewer clients than maxclients",
             [
                 "clients_max": .integer(clientsMax),
                 "maxclients": .integer(configuration.clientsMax),

@@ -37,7 +37,9 @@ enum HintReading {
                 return false
             }
         }
-        if let damaged { throw .corrupt(reason: "an account of hints cannot be read: \(damaged)") }
+        if let damaged {
+            throw .corrupt(reason: "a hint accounting record cannot be read: \(damaged)")
+        }
         return found
     }
 
@@ -85,7 +87,7 @@ enum HintReading {
             accounts.append(HintAccountRecord(target: target, partition: partition, value: value))
         }
         guard try storage.write(batch, mayStall: true) == .written else {
-            throw .full(reason: "the disk has no room for the accounts of hints")
+            throw .full(reason: "no disk space for the hint accounting records")
         }
         return accounts
     }

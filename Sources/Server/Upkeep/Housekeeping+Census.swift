@@ -94,7 +94,9 @@ extension Housekeeping {
             _ = try services.storage.scanReadable(
                 .objects, from: RecordKey.first(at: positions.lowerBound),
                 to: RecordKey.end(of: positions.upperBound), limits: .unlimited,
-                skipped: { _, _, error in services.noteDamage("the census passes damage", error) }
+                skipped: { _, _, error in
+                    services.noteDamage("the key count skipped corrupt data", error)
+                }
             ) { _, value in
                 var record: [UInt8] = []
                 record.append(contentsOf: value)

@@ -46,7 +46,9 @@ extension Housekeeping {
             // Past what cannot be read, or nothing behind it would ever be swept.
             let end = try services.storage.scanReadable(
                 .objects, from: start, to: nil, limits: limits,
-                skipped: { _, _, error in services.noteDamage("the sweeper passes damage", error) }
+                skipped: { _, _, error in
+                    services.noteDamage("the background sweep skipped corrupt data", error)
+                }
             ) { key, value in
                 if let found = Self.expiredKey(key, value, nowMs: nowMs) { expired.append(found) }
                 return true
@@ -54,7 +56,7 @@ extension Housekeeping {
             if case .more(let further) = end { next = further }
             for key in expired { services.tellExpiry(of: key) }
         } catch {
-            services.noteDamage("the sweeper cannot read", error)
+            services.noteDamage("the background sweep cannot read records", error)
         }
         if next.isEmpty { services.reachability.noteWhole(since: beganNs) }
         sweep(from: next, beganNs: next.isEmpty ? nil : beganNs)

@@ -91,11 +91,12 @@ final class Housekeeping: Sendable {
                     "the disk is nearly full: new values are refused", ["free_bytes": free])
             } else {
                 services.log.info(
-                    "the disk has room again: writes go on", ["free_bytes": free])
+                    "disk space is available again: writes resume", ["free_bytes": free])
             }
             services.tellSpace(isLow: isLow)
         } catch {
-            services.log.error("the free space is unknown", ["reason": .describing(error)])
+            services.log.error(
+                "cannot determine the free disk space", ["reason": .describing(error)])
         }
     }
 
@@ -118,7 +119,7 @@ final class Housekeeping: Sendable {
         let told = toldFailures.exchange(failures, ordering: .relaxed)
         guard failures > told else { return }
         services.log.error(
-            "flushes or compactions failed, and are tried again: check the disk",
+            "flushes or compactions failed and will be retried: check the disk",
             ["count": .integer(Int(clamping: failures - told))])
     }
 
@@ -143,7 +144,7 @@ final class Housekeeping: Sendable {
             }
         } catch {
             services.log.error(
-                "it cannot be changed whether writes wait for merges",
+                "failed to change RocksDB's write-stall options",
                 ["reason": .describing(error)])
         }
     }
@@ -153,7 +154,7 @@ final class Housekeeping: Sendable {
             try mender.withLock { mender throws(StorageError) in try mender.step(services) }
         } catch {
             services.log.error(
-                "damaged blocks cannot be replaced: check the disk", ["reason": .describing(error)])
+                "corrupt blocks cannot be replaced: check the disk", ["reason": .describing(error)])
         }
     }
 
@@ -163,7 +164,7 @@ final class Housekeeping: Sendable {
         } catch {
             // Without a higher ceiling epochs stand still, which is no harm until there is room.
             guard case .full = error else { services.fail(error.description) }
-            services.log.error("the disk has no room for the node's own records", [:])
+            services.log.error("no disk space for the node's metadata", [:])
         }
     }
 }

@@ -24,7 +24,7 @@ enum TreeReading {
         batch.delete(NodeFactKey.recount(.trees), in: .meta)
         for change in changes { batch.append(change) }
         guard try storage.write(batch, mayStall: true) == .written else {
-            throw .full(reason: "the disk has no room for the node's own records")
+            throw .full(reason: "no disk space for the node's metadata")
         }
         return trees
     }

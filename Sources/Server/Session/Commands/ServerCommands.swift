@@ -90,7 +90,7 @@ struct ServerCommands: CommandHandler {
             }
         }
         guard !isAbort else { return answer(.error("ERR No shutdown in progress.")) }
-        desk.node.log.info("a client asked for the shutdown", ["client": .text(info.address)])
+        desk.node.log.info("a client requested shutdown", ["client": .text(info.address)])
         // A reply that never comes: nothing more of this client is run.
         _ = deferReply()
         session.shutdown.awaitsExit = true
