@@ -229,7 +229,7 @@ final class Driver {
             drain()
         }
         if nowNs &- lastAnswerNs > Self.silenceNsMax + patienceNs, inFlight == 0, !isDraining {
-            if !isOpenLoop || waiting.isEmpty { status.fail("no server answers any more") }
+            if !isOpenLoop || waiting.isEmpty { status.fail("all servers have stopped responding") }
         }
     }
 

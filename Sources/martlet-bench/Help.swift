@@ -28,9 +28,9 @@ enum Help {
         return out + """
 
             Latencies are in milliseconds and of successful operations only; errors are counted by their
-            code. A read of a key that is not there succeeds, and is counted as absent.
+            code. A read of a missing key succeeds, and is counted as absent.
 
-            Exit status: 0 done, 1 nothing succeeded or a wrong value was read, 2 wrong usage.
+            Exit status: 0 success, 1 nothing succeeded or a wrong value was read, 2 usage error.
 
             """
     }

@@ -33,7 +33,7 @@ struct Option: Sendable {
     private static let servers: [Option] = [
         Option(
             "--server", "HOST:PORT",
-            "A server; repeatable, the connections take turns (\(Options.serverDefault))."
+            "Server address; repeatable, assigned round-robin (\(Options.serverDefault))."
         ) { options, text throws(Failure) in
             guard let address = SocketAddress(text), address.port > 0, !address.host.isEmpty else {
                 throw .usage("'--server' must be HOST:PORT, not '\(text)'")
@@ -41,21 +41,21 @@ struct Option: Sendable {
             options.servers.append(address)
         },
         Option(
-            "--protocol", "NAME", "redis, or etcd: version 3 over gRPC, reads linearizable (redis)."
+            "--protocol", "NAME", "redis, or etcd: v3 over gRPC, with linearizable reads (redis)."
         ) { options, text throws(Failure) in
             options.wire = try choice(text, "--protocol")
         },
-        Option("--cluster", nil, "Send each key to a server that has it, as CLUSTER SLOTS says.") {
+        Option("--cluster", nil, "Route each key to one of its replicas, by CLUSTER SLOTS.") {
             options, _ in options.isCluster = true
         },
         Option(
-            "--route", "WHICH", "With --cluster: first, or any of the servers of a key (first)."
+            "--route", "WHICH", "With --cluster: the first replica of a key, or any (first)."
         ) { options, text throws(Failure) in
             options.route = try choice(text, "--route")
         },
         Option(
             "--library", nil,
-            "Make calls by MartletClient: --connections is then the number of tasks that share it."
+            "Use MartletClient; --connections is then the number of tasks that share it."
         ) { options, _ in options.usesLibrary = true },
         Option(
             "--balancing", "NAME",
@@ -79,7 +79,7 @@ struct Option: Sendable {
         ) { options, text in options.user = text },
         Option(
             "--password-file", "FILE",
-            "The password is the first line of FILE. Without this option it is taken from "
+            "Read the password from FILE's first line. Without this option it is taken from "
                 + "MARTLET_PASSWORD or MARTLET_PASSWORD_FILE."
         ) { options, text in options.passwordFile = text },
         Option(
@@ -90,7 +90,7 @@ struct Option: Sendable {
         },
         Option(
             "--server-pid", "PID",
-            "A server's process, for CPU time and memory; repeatable."
+            "Server process whose CPU time and memory to report; repeatable."
         ) { options, text throws(Failure) in
             let pid = try number(text, in: 1...Int(Int32.max), "--server-pid")
             options.serverProcesses.append(Int32(pid))
@@ -104,17 +104,17 @@ struct Option: Sendable {
     }
 
     private static let load: [Option] = [
-        Option("--connections", "COUNT", "Connections, all threads together (50).") {
+        Option("--connections", "COUNT", "Total connections over all threads (50).") {
             options, text throws(Failure) in
             options.connections = try number(text, in: 1...10_000, "--connections")
         },
         Option(
             "--pipeline", "COUNT",
-            "Requests that a connection sends at once, before it waits for their replies (1)."
+            "Pipeline depth: requests sent per connection before it waits for replies (1)."
         ) { options, text throws(Failure) in
             options.pipeline = try number(text, in: 1...10_000, "--pipeline")
         },
-        Option("--threads", "COUNT", "Threads of this program (1).") {
+        Option("--threads", "COUNT", "Client threads (1).") {
             options, text throws(Failure) in
             options.threads = try number(text, in: 1...64, "--threads")
         },
@@ -122,7 +122,7 @@ struct Option: Sendable {
             options, text throws(Failure) in
             options.durationSeconds = try seconds(text, in: 0.1...86_400, "--duration")
         },
-        Option("--operations", "COUNT", "How many operations to make, instead of a duration.") {
+        Option("--operations", "COUNT", "Number of operations to run, instead of a duration.") {
             options, text throws(Failure) in
             options.operations = try number(text, in: 1...1_000_000_000_000, "--operations")
         },
@@ -132,9 +132,9 @@ struct Option: Sendable {
         },
         Option(
             "--rate", "COUNT",
-            "Operations a second, due at times that are set beforehand (open loop): latencies count "
-                + "from when an operation was due. Without it each connection sends as soon as it "
-                + "has its replies (closed loop)."
+            "Operations per second, on a fixed schedule (open loop): latency is measured "
+                + "from the scheduled time. Without it, each connection sends as soon as its "
+                + "replies arrive (closed loop)."
         ) { options, text throws(Failure) in
             options.rate = try number(text, in: 1...10_000_000, "--rate")
         },
@@ -153,26 +153,26 @@ struct Option: Sendable {
         Option("--load", nil, "Write each key once before the run.") { options, _ in
             options.loadsFirst = true
         },
-        Option("--keys", "COUNT", "How many keys there are (100000).") {
+        Option("--keys", "COUNT", "Number of distinct keys (100000).") {
             options, text throws(Failure) in
             options.keyCount = try number(text, in: 1...1_000_000_000, "--keys")
         },
-        Option("--key-prefix", "TEXT", "What keys begin with, before twelve digits (key:).") {
+        Option("--key-prefix", "TEXT", "Key prefix, followed by twelve digits (key:).") {
             options, text throws(Failure) in
             guard text.utf8.count <= 1000 else { throw .usage("'--key-prefix' is too long") }
             options.keyPrefix = text
         },
         Option(
             "--distribution", "NAME",
-            "uniform, zipfian (YCSB's, scrambled), latest or sequential (as the workload has it)."
+            "uniform, zipfian (YCSB's, scrambled), latest or sequential (depends on the workload)."
         ) { options, text throws(Failure) in
             options.distribution = try choice(text, "--distribution") as KeyDistribution
         },
-        Option("--keys-per-command", "COUNT", "Of mget and mset: neighbouring keys (10).") {
+        Option("--keys-per-command", "COUNT", "Consecutive keys per mget or mset (10).") {
             options, text throws(Failure) in
             options.keysPerCommand = try number(text, in: 1...1000, "--keys-per-command")
         },
-        Option("--value-size", "SIZE", "Bytes of a value, such as 64, 4kb or 16-1kb (64).") {
+        Option("--value-size", "SIZE", "Value size, such as 64, 4kb or 16-1kb (64).") {
             options, text throws(Failure) in
             options.valueSizes = try sizes(text)
         },
@@ -182,11 +182,11 @@ struct Option: Sendable {
         },
         Option(
             "--verify", nil,
-            "Check the values that are read; what is written follows from the seed."
+            "Verify the values read; written values are derived from the seed."
         ) {
             options, _ in options.verifies = true
         },
-        Option("--seed", "NUMBER", "What keys, values and arrivals follow from (1).") {
+        Option("--seed", "NUMBER", "Random seed for keys, values and arrivals (1).") {
             options, text throws(Failure) in
             guard let seed = UInt64(text) else {
                 throw .usage("'--seed' must be a whole number, not '\(text)'")
@@ -200,10 +200,11 @@ struct Option: Sendable {
         },
         Option(
             "--seconds", nil,
-            "With --json: tell every second of the run by itself, too. How a fault shows."
+            "With --json: also report each second separately, to show the effect of a fault."
         ) { options, _ in options.wantsSeconds = true },
         Option("--quiet", nil, "Show no progress.") { options, _ in options.isQuiet = true },
-        Option("--help", nil, short: "-h", "Print this.") { options, _ in options.wantsHelp = true
+        Option("--help", nil, short: "-h", "Print this help.") { options, _ in
+            options.wantsHelp = true
         },
         Option("--version", nil, "Print the version.") { options, _ in options.wantsVersion = true
         },
@@ -249,7 +250,7 @@ struct Option: Sendable {
         if parts.count == 2, let low = parts[0], let high = parts[1], low <= high {
             return low...high
         }
-        throw .usage("'--value-size' must be a size or LEAST-LARGEST up to 64mb, not '\(text)'")
+        throw .usage("'--value-size' must be a size or MIN-MAX up to 64mb, not '\(text)'")
     }
 
     private static func size(_ text: Substring) -> Int? {

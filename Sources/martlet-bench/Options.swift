@@ -99,22 +99,22 @@ struct Options: Sendable {
 
     /// Checks what concerns several options.
     private mutating func conclude(_ names: [String]) throws(Failure) {
-        guard let name = names.first else { throw .usage("which workload?") }
-        guard names.count == 1 else { throw .usage("one workload only, not also '\(names[1])'") }
+        guard let name = names.first else { throw .usage("no workload given") }
+        guard names.count == 1 else { throw .usage("unexpected second workload '\(names[1])'") }
         guard let workload = Workload.named(name) else {
             throw .usage("unknown workload '\(name)'")
         }
         self.workload = workload
         if servers.isEmpty { servers = [Self.serverDefault] }
         if threads > connections {
-            throw .usage("'--threads' must not be above '--connections' (\(connections))")
+            throw .usage("'--threads' must not exceed '--connections' (\(connections))")
         }
         if verifies, valueSizes.lowerBound < ValueMaker.verifiableSizeMin {
             throw .usage(
                 "'--verify' needs values of \(ValueMaker.verifiableSizeMin) bytes or more")
         }
         if workload.takesSeveralKeys, keysPerCommand > keyCount {
-            throw .usage("'--keys-per-command' must not be above '--keys' (\(keyCount))")
+            throw .usage("'--keys-per-command' must not exceed '--keys' (\(keyCount))")
         }
         if wire == .etcd { try concludeForEtcd() }
         try concludeForLibrary()
@@ -123,27 +123,27 @@ struct Options: Sendable {
     private func concludeForLibrary() throws(Failure) {
         guard usesLibrary else {
             guard balancing != nil || usesTokens else { return }
-            throw .usage("'--balancing' and '--tokens' go with '--library'")
+            throw .usage("'--balancing' and '--tokens' require '--library'")
         }
         guard wire == .redis, consistency.isEmpty, route == .first else {
-            throw .usage("'--library' takes no '--protocol', '--consistency' or '--route'")
+            throw .usage("'--library' excludes '--protocol', '--consistency' and '--route'")
         }
         guard workload.mix.allSatisfy({ LibraryClient.kinds.contains($0.kind) }) else {
-            throw .usage("'--library' does not make workload '\(workload.name)'")
+            throw .usage("'--library' does not support workload '\(workload.name)'")
         }
-        if usesTokens, pipeline > 1 { throw .usage("'--tokens' takes no '--pipeline'") }
+        if usesTokens, pipeline > 1 { throw .usage("'--tokens' excludes '--pipeline'") }
     }
 
     private func concludeForEtcd() throws(Failure) {
         let supported: [OperationKind] = [.get, .set, .insert, .readModifyWrite, .delete]
         guard workload.mix.allSatisfy({ supported.contains($0.kind) }) else {
-            throw .usage("etcd has nothing like workload '\(workload.name)'")
+            throw .usage("etcd does not support workload '\(workload.name)'")
         }
         if tls.isEnabled { throw .usage("'--tls' is for the Redis protocol") }
         if isCluster { throw .usage("'--cluster' is for the Redis protocol") }
         if !consistency.isEmpty { throw .usage("'--consistency' is for the Redis protocol") }
         // A stream of HTTP/2 takes 65535 bytes without asking.
-        if valueSizes.upperBound > 32 << 10 { throw .usage("values for etcd end at 32kb here") }
+        if valueSizes.upperBound > 32 << 10 { throw .usage("etcd values are limited to 32kb") }
     }
 
     /// The distribution of the run.

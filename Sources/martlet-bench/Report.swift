@@ -100,7 +100,7 @@ struct Report: Sendable {
         }
         lines.append("driver   \(Figures.decimal(driverSeconds, digits: 2)) CPU-seconds")
         if isDriverBound {
-            lines.append("         The driver was busy all the time: the servers could do more.")
+            lines.append("         The driver was saturated: the servers may sustain more.")
         }
         return lines
     }

@@ -35,7 +35,7 @@ struct ServerProcess: Sendable, Equatable {
         } catch {
             throw .failed(error.description)
         }
-        throw .failed("/proc/\(id)/stat is not understood")
+        throw .failed("cannot parse /proc/\(id)/stat")
     }
 
     /// Reads the two files. The second field of `stat`, the program's name in parentheses, may

@@ -32,11 +32,11 @@ struct Workload: Sendable {
     static let all: [Workload] = [
         Workload("get", "read a key", [(.get, 100)]),
         Workload("set", "overwrite a key", [(.set, 100)]),
-        Workload("incr", "increment a counter (keys of their own)", [(.increment, 100)]),
+        Workload("incr", "increment a counter (uses separate keys)", [(.increment, 100)]),
         Workload("del", "delete a key", [(.delete, 100)]),
         Workload("mget", "read several keys at once", [(.getMany, 100)]),
         Workload("mset", "overwrite several keys at once", [(.setMany, 100)]),
-        Workload("ping", "do nothing", [(.ping, 100)]),
+        Workload("ping", "send PING", [(.ping, 100)]),
         Workload("a", "YCSB A: 50 % reads, 50 % updates", [(.get, 50), (.set, 50)], .zipfian),
         Workload("b", "YCSB B: 95 % reads, 5 % updates", [(.get, 95), (.set, 5)], .zipfian),
         Workload("c", "YCSB C: reads only", [(.get, 100)], .zipfian),

@@ -119,7 +119,7 @@ struct DumpFile {
             }
             guard head != Self.headWithoutRecords else {
                 throw Failure.failed(
-                    "\(path) was begun by an earlier release: export to another file")
+                    "\(path) was started by an earlier release: export to another file")
             }
         }
         try begin(with: head)
@@ -133,8 +133,8 @@ struct DumpFile {
             }
             throw Failure.failed(
                 size == 0
-                    ? "\(path) is no dump"
-                    : "\(path) has trailing data that is no dump after byte \(size)")
+                    ? "\(path) is not a dump"
+                    : "\(path) has trailing data that is not a dump after byte \(size)")
         }
         hasRecords = head == Self.head
         size += head.count
@@ -142,7 +142,7 @@ struct DumpFile {
 
     private var cutShort: Failure {
         .failed(
-            "the dump is cut short or damaged after byte \(size): 'export --resume' makes the rest")
+            "the dump is truncated or corrupt after byte \(size): run 'export --resume'")
     }
 
     /// Nil at the end, and where the page is cut short or damaged.
@@ -156,7 +156,7 @@ struct DumpFile {
         guard try reader.readBigEndian(UInt64.self) == xxh3(body) else { return nil }
         // It is as it was written, so it must not be dropped as damaged.
         guard let page = try? DumpPage(body: body, hasRecords: hasRecords) else {
-            throw Failure.failed("the dump has keys that a later release has written")
+            throw Failure.failed("the dump contains keys written by a later release")
         }
         size += head.count + body.count
         digest = digest &* 31 &+ xxh3(head)
@@ -180,7 +180,7 @@ struct DumpFile {
     /// Throws if anything follows the pages that were read.
     mutating func expectEnd() throws {
         guard try !input.read(1).isEmpty else { return }
-        throw Failure.failed("\(path) has more data behind a complete dump: nothing to resume")
+        throw Failure.failed("\(path) has more data after a complete dump: nothing to resume")
     }
 
     /// Drops what follows the pages that were read.

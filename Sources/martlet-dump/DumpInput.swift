@@ -45,7 +45,7 @@ struct DumpInput {
             if member.isFinished {
                 (self.member, mayBeginMember) = (nil, true)
             } else if isAtEnd, piece.isEmpty {
-                throw Failure.failed("the gzip stream is cut short")
+                throw Failure.failed("the gzip stream is truncated")
             }
         }
         return bytes
@@ -90,7 +90,7 @@ struct DumpInput {
         // Z_BUF_ERROR only asks for more input.
         guard [Z_OK, Z_STREAM_END, Z_BUF_ERROR].contains(status) else {
             let reason = unsafe stream.pointee.msg.map { unsafe String(cString: $0) }
-            throw Failure.failed("the gzip stream is damaged (\(reason ?? "zlib error \(status)"))")
+            throw Failure.failed("the gzip stream is corrupt (\(reason ?? "zlib error \(status)"))")
         }
         isFinished = status == Z_STREAM_END
         input = input.suffix(Int(unsafe stream.pointee.avail_in))

@@ -21,10 +21,11 @@ struct Export {
         if options.resumes {
             while !page.isLast, let found = try file.readIfWhole() {
                 guard found.pattern == page.pattern else {
-                    throw Failure.failed("the dump was begun with --match '\(Key(found.pattern))'")
+                    throw Failure.failed(
+                        "the dump was started with --match '\(Key(found.pattern))'")
                 }
                 guard found.cluster == cluster else {
-                    throw Failure.failed("the dump was begun at another cluster")
+                    throw Failure.failed("the dump was started on another cluster")
                 }
                 page = found
                 progress.note(page)
@@ -82,7 +83,7 @@ struct Export {
             guard case .bytes(let record) = response,
                 let key = try? DumpedKey(name: name.bytes, record: record)
             else {
-                throw Failure.failed("'\(name)' cannot be read: is the node of a later release?")
+                throw Failure.failed("'\(name)' cannot be read: does the node run a later release?")
             }
             return key
         }
@@ -92,7 +93,7 @@ struct Export {
 extension Response {
     /// What `SCAN` answers.
     fileprivate func headAndList() throws -> ([UInt8], [[UInt8]]) {
-        let strange = Failure.failed("the server does not answer as Martlet does")
+        let strange = Failure.failed("unexpected reply: is the server a Martlet node?")
         guard case .bytes(let head) = items?.first, let list = items?.last?.items else {
             throw strange
         }

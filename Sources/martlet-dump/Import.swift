@@ -29,7 +29,7 @@ struct Import {
                 case nil: "\(error)"
                 }
             // A page that fails may have been written in part.
-            let doubt = isWriting ? ", and possibly some more" : ""
+            let doubt = isWriting ? ", and possibly more" : ""
             throw Failure.failed("\(reason); imported before that: \(progress.text)\(doubt)")
         }
     }
@@ -59,7 +59,7 @@ struct Import {
         }
         guard mark == nil else {
             throw Failure.failed(
-                "what was begun was another dump, or for another cluster: import without --resume")
+                "the saved progress is for another dump or cluster: import without --resume")
         }
         if let markPath { try? FileSystem.removeFile(markPath) }
     }

@@ -11,10 +11,10 @@ extension Martlet {
             let info = try await with(timeout: .seconds(5)).command(
                 "INFO", "everything", isRead: true)
             let line = info.text?.split(whereSeparator: \.isNewline).first { $0.hasPrefix(field) }
-            guard let line else { throw Failure.failed("the server is no node of Martlet") }
+            guard let line else { throw Failure.failed("the server is not a Martlet node") }
             return String(line.dropFirst(field.count))
         } catch let error as ClientError where error.code == .timedOut {
-            throw Failure.failed("\(error.message) (does a node take clients there? see --node)")
+            throw Failure.failed("\(error.message) (is that a node's client port? see --node)")
         }
     }
 
@@ -22,7 +22,7 @@ extension Martlet {
         let setting = try await command("CONFIG", "GET", "proto-max-bulk-len", isRead: true)
         let value = setting["proto-max-bulk-len"] ?? setting.items?.last
         guard let size = value?.text.flatMap({ Int($0) }) else {
-            throw Failure.failed("the server does not tell its 'value-max'")
+            throw Failure.failed("the server did not report its 'value-max'")
         }
         return size
     }

@@ -22,19 +22,19 @@ struct Options {
         keys get new contexts, and the import reports how many. A DPUT with an old context then
         creates a sibling.
 
-          --node HOST:PORT  where a node takes clients (default 127.0.0.1:7379); repeatable
+          --node HOST:PORT  a node's client address (default 127.0.0.1:7379); repeatable
           --user NAME       the ACL user (default: MARTLET_USER, or else the default user)
           --match PATTERN   export only these keys, as for SCAN
-          --resume          go on where the same command has ended; an import keeps its place
+          --resume          continue an interrupted run; an import saves its progress
                             in FILE.imported
-          --json            say what was done as JSON
+          --json            print the summary as JSON
         \(ToolTLSOptions.help(column: 20))
           --help, --version
 
         A password is taken from MARTLET_PASSWORD or MARTLET_PASSWORD_FILE. For a copy of a whole
         cluster 'martletctl backup' is faster, and keeps all contexts.
 
-        Exit status: 0 done, 1 failed, 2 wrong usage.
+        Exit status: 0 success, 1 failure, 2 usage error.
 
         """
 
@@ -74,16 +74,16 @@ struct Options {
             }
         }
         guard words.count == 2, let action = Action(rawValue: words[0]) else {
-            throw .usage("say 'export', 'import' or 'list', and a file")
+            throw .usage("expected 'export', 'import' or 'list', and a file")
         }
         self.action = action
         path = words[1]
         try tls.complete(from: ProgramEnvironment.all)
         if nodes.isEmpty { nodes = ["127.0.0.1:7379"] }
         if resumes, isStream { throw .usage("'--resume' needs a file") }
-        if pattern != "*", action != .export { throw .usage("'--match' goes with 'export'") }
+        if pattern != "*", action != .export { throw .usage("'--match' requires 'export'") }
         if action == .export, !resumes, !isStream, FileSystem.exists(path) {
-            throw .failed("\(path) exists: go on with it by --resume, or name another file")
+            throw .failed("\(path) exists: continue it with --resume, or name another file")
         }
     }
 }

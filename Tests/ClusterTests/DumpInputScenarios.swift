@@ -62,15 +62,15 @@ extension ClusterScenarios.DumpInputScenarios {
     @Test func `incomplete input fails, and says how many keys were imported`() throws {
         let node = try makeDumps()
         for (input, reason, count) in [
-            ("cat a; head -c -3 b", "cut short", 600),
-            ("cat a; head -c 5 b", "cut short", 600),
-            ("cat a; head -c 13 b", "cut short", 600),
-            ("head -c 40 a; cat b", "cut short", 0),
+            ("cat a; head -c -3 b", "truncated", 600),
+            ("cat a; head -c 5 b", "truncated", 600),
+            ("cat a; head -c 13 b", "truncated", 600),
+            ("head -c 40 a; cat b", "truncated", 0),
             ("cat a b; echo", "trailing data", 601),
             ("gzip -c a; echo garbage", "trailing data", 600),
-            ("gzip -c a | head -c -2", "gzip stream is cut short", 600),
-            ("cat a; gzip -c b | head -c -4; printf 1234", "gzip stream is damaged", 600),
-            ("true", "is no dump", 0),
+            ("gzip -c a | head -c -2", "gzip stream is truncated", 600),
+            ("cat a; gzip -c b | head -c -4; printf 1234", "gzip stream is corrupt", 600),
+            ("true", "is not a dump", 0),
         ] {
             let run = try shell("(\(input)) | dump import -", node)
             #expect(run.ending == .exited(1), "\(input)")

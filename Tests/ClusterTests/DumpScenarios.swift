@@ -35,7 +35,7 @@ extension ClusterScenarios.DumpScenarios {
         var bytes = try Data(contentsOf: file)
         bytes[bytes.count / 2] ^= 1
         try bytes.write(to: file)
-        #expect(try dump(target, "import", file.path).errors.contains("damaged"))
+        #expect(try dump(target, "import", file.path).errors.contains("corrupt"))
         #expect(try dump(target, "export", "--resume", file.path).errors.contains("another"))
         #expect(try dump(source, "export", "--resume", file.path).output.contains("3003 keys"))
         #expect(try dump(source, "import", "--resume", file.path).errors.contains("another"))

@@ -40,9 +40,9 @@ import Testing
     }
 
     @Test func `each mistake is one line that says what is wrong`() {
-        #expect(complaint() == "which workload?")
+        #expect(complaint() == "no workload given")
         #expect(complaint("e") == "unknown workload 'e'")
-        #expect(complaint("a", "b") == "one workload only, not also 'b'")
+        #expect(complaint("a", "b") == "unexpected second workload 'b'")
         #expect(complaint("--foo") == "unknown option '--foo'")
         #expect(complaint("--keys") == "'--keys' needs a value")
         #expect(complaint("--json=1", "a") == "'--json' takes no value")
@@ -57,12 +57,12 @@ import Testing
         for size in ["", "-1", "4tb", "9-3", "1-2-3", "65mb"] {
             #expect(
                 complaint("--value-size", size, "a")
-                    == "'--value-size' must be a size or LEAST-LARGEST up to 64mb, not '\(size)'")
+                    == "'--value-size' must be a size or MIN-MAX up to 64mb, not '\(size)'")
         }
         #expect(complaint("--verify", "--value-size", "8", "a").contains("16 bytes or more"))
-        #expect(complaint("--protocol", "etcd", "mget") == "etcd has nothing like workload 'mget'")
+        #expect(complaint("--protocol", "etcd", "mget") == "etcd does not support workload 'mget'")
         #expect(
-            complaint("--threads", "2", "--connections", "1", "a").contains("must not be above"))
+            complaint("--threads", "2", "--connections", "1", "a").contains("must not exceed"))
     }
 
     @Test func `connections begin as the server is asked to behave`() throws {

@@ -43,8 +43,8 @@ import Testing
     }
 
     @Test func `a driver without a pause says so`() {
-        #expect(report(measured, driverSeconds: 1.9).text.contains("The driver was busy"))
-        #expect(!report(measured, driverSeconds: 1.7).text.contains("The driver was busy"))
+        #expect(report(measured, driverSeconds: 1.9).text.contains("The driver was saturated"))
+        #expect(!report(measured, driverSeconds: 1.7).text.contains("The driver was saturated"))
     }
 
     @Test func `programs get the same figures`() throws {
