@@ -66,7 +66,7 @@ struct AdminClient {
                     : user == nil
                         ? "the password is wrong" : "the user name or the password is wrong")
         case 414:
-            throw .usage("a key or a prefix is too long to be sent to the admin port")
+            throw .usage("the key or prefix is too long for the admin API")
         default:
             // Every refusal has its reason in it.
             let reason = (try? JSON(parsing: response.body))?["error"]?.string
@@ -85,7 +85,7 @@ struct AdminClient {
         do throws(JSON.ParsingError) {
             return try JSON(parsing: body)
         } catch {
-            throw .failed("the answer is no JSON: \(error)")
+            throw .failed("the response is not valid JSON: \(error)")
         }
     }
 

@@ -34,7 +34,7 @@ enum BlockingConnection {
                 try session?.decrypt(chunk.span) ?? chunk
             }
             guard reply.count <= replyBytesMax else {
-                throw HTTPFailure(description: "the answer is larger than \(replyBytesMax) bytes")
+                throw HTTPFailure(description: "the response is larger than \(replyBytesMax) bytes")
             }
         }
         return reply
@@ -152,7 +152,7 @@ enum BlockingConnection {
         var request = pollfd(fd: descriptor, events: Int16(events), revents: 0)
         while true {
             let nowNs = SystemClock.monotonicNs()
-            guard nowNs < endNs else { throw HTTPFailure(description: "it takes too long") }
+            guard nowNs < endNs else { throw HTTPFailure(description: "the request timed out") }
             let ready = unsafe poll(&request, 1, Int32((endNs - nowNs) / 1_000_000 + 1))
             if ready > 0 { return }
             guard ready == 0 || errno == EINTR else { throw failure() }

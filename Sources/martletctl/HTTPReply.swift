@@ -26,7 +26,7 @@ struct HTTPReply: Equatable {
             let parts = line.split(separator: ":", maxSplits: 1)
             guard parts.count == 2, parts[0].lowercased() == "content-length" else { continue }
             guard Int(parts[1].drop { $0 == " " }) == body.count else {
-                throw HTTPFailure(description: "the answer is cut off")
+                throw HTTPFailure(description: "the response is truncated")
             }
         }
         self.status = status

@@ -18,18 +18,18 @@ enum Help {
         return out + """
 
             Options:
-              --admin HOST:PORT           The admin port of the node to ask: \(Options.adminDefault).
+              --admin HOST:PORT           The node's admin address; default \(Options.adminDefault).
               --user NAME                 The ACL user. Without this option: MARTLET_USER, or else
                                           the default user.
-              --json                      Print the node's answer as JSON, for programs.
-              --watch                     Ask again every two seconds, until it is interrupted.
-              --password-file FILE        The password is the first line of FILE. Without this
+              --json                      Print the node's response as JSON.
+              --watch                     Repeat every two seconds until interrupted.
+              --password-file FILE        Read the password from FILE's first line. Without this
                                           option: MARTLET_PASSWORD or MARTLET_PASSWORD_FILE.
             \(ToolTLSOptions.help(column: 30))
-              --help, -h                  Print this, or with a command, how to use it.
+              --help, -h                  Print this help, or the help of a command.
               --version                   Print the version.
 
-            Exit status: 0 done, 1 refused or failed, 2 wrong usage.
+            Exit status: 0 success, 1 refused or failed, 2 usage error.
 
             """
     }

@@ -43,13 +43,13 @@ enum Program {
         for text in arguments + [password ?? ""] where text.unicodeScalars.contains("\u{FFFD}") {
             throw .usage(
                 text == password
-                    ? "MARTLET_PASSWORD is no text in UTF-8" : "'\(text)' is no text in UTF-8")
+                    ? "MARTLET_PASSWORD is not valid UTF-8" : "'\(text)' is not valid UTF-8")
         }
         let options = try Options(arguments)
         if options.wantsVersion { return Outcome(status: .done, output: Command.versionLine) }
         guard let name = options.words.first else {
             if options.wantsHelp { return Outcome(status: .done, output: Help.text) }
-            throw .usage("which command?")
+            throw .usage("no command given")
         }
         guard !name.hasPrefix("-") else { throw .usage("unknown option '\(name)'") }
         guard let command = Command.all.first(where: { $0.name == name }) else {
@@ -58,7 +58,7 @@ enum Program {
         if options.wantsHelp { return Outcome(status: .done, output: command.help) }
         let words = Array(options.words.dropFirst())
         guard !options.wantsWatch || command.onlyLooks(words) else {
-            throw .usage("'--watch' is for commands that only look at what a node does")
+            throw .usage("'--watch' works only with commands that report status")
         }
         var client: AdminClient
         do throws(PlatformError) {

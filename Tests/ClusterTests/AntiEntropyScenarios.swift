@@ -90,7 +90,7 @@ extension ClusterScenarios {
             }
             let order = try cluster[0].martletctl("repair", "now", "--slots", "0-1", "2")
             #expect(
-                order.output.hasPrefix("Node 1 compares partition 0 with node 2 now.\n"),
+                order.output.hasPrefix("Node 1 is comparing partition 0 with node 2.\n"),
                 "\(order.output)\(order.errors)")
         }
     }

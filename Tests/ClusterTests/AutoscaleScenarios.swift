@@ -112,12 +112,12 @@ extension ClusterScenarios.AutoscaleScenarios {
             "--period", "0.2", "--rest", "0.5", "--patience", "60")
         Scenario.keepLog(of: "the autoscaler", cluster[0].folder, "admin.out")
         var said: String { cluster[0].folder.text("admin.out") }
-        try wait(for: "it to be content") { said.contains("nothing has to change") }
+        try wait(for: "it to be content") { said.contains("no change needed") }
         #expect(provider.calls == [])
 
         let rush = Rush(at: cluster[1].place.client, keys: keys)
         try wait(for: "it to want a sixth", within: .seconds(120), every: 50_000) {
-            said.contains("there may be 5 at most (5 nodes")
+            said.contains("the node limit is 5 (5 nodes")
         }
         let five = cluster.nodes + provider.servers
         let held = try five.map { try $0.metric("martlet_partitions_held") }
@@ -135,7 +135,8 @@ extension ClusterScenarios.AutoscaleScenarios {
         try cluster.waitForRest()
         #expect(try cluster.partitionsHeld() == [64, 64, 64])
         #expect(autoscaler.poll() == nil)
-        print(said.split(separator: "\n").filter { !$0.contains("waits") }.joined(separator: "\n"))
+        print(
+            said.split(separator: "\n").filter { !$0.contains("waiting") }.joined(separator: "\n"))
         let record = load.stop()
         #expect(record.troubles.map(\.description) == [])
         #expect(try cluster.defects(in: record, load.plan, .regular, after: .reads) == [])

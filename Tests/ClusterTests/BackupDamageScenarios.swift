@@ -75,7 +75,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         try older.waitUntilServing()
         #expect(try older.call("GET", "k") == .bulk("old"))
         try node.order("backup", all, "--name", "next", "--keep", "1")
-        #expect(try !node.order("backup", "--list", all).contains("Not all"))
+        #expect(try !node.order("backup", "--list", all).contains("Incomplete"))
         #expect(try names(in: all + "/node-1/meta").count == 1)
     }
 
@@ -128,7 +128,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         try cluster.waitUntilReady()
         try cluster.waitForRest()
         let list = try cluster[2].order("backup", "--list", all)
-        #expect(list.contains("before") && !list.contains("Not all"), "\(list)")
+        #expect(list.contains("before") && !list.contains("Incomplete"), "\(list)")
         #expect(try cluster[2].order("backup", "--check", all).contains("before"))
 
         try cluster.leave(1)

@@ -179,7 +179,7 @@ extension ClusterScenarios.BackupScenarios {
         #expect(try backUp(cluster[0], folder.path("all"), "--name", "partial").isSuccess)
         try FileManager.default.removeItem(atPath: folder.path("all/node-2/meta/2"))
         let list = try backUp(cluster[0], "--list", folder.path("all"))
-        #expect(list.output.contains("Not all members have: partial"), "\(list.output)")
+        #expect(list.output.contains("Incomplete backups: partial"), "\(list.output)")
         let check = try backUp(cluster[0], "--check", folder.path("all"))
         #expect(!check.isSuccess && check.errors.contains("is 'common'"), "\(check.errors)")
         for node in cluster.nodes { node.kill() }
@@ -223,7 +223,7 @@ extension ClusterScenarios.BackupScenarios {
         let inside = try backUp(node, node.dataDirectory + "/backup")
         #expect(!inside.isSuccess && inside.errors.contains("would be lost with it"))
         let relative = try backUp(node, "backup")
-        #expect(relative.errors.contains("no absolute path"))
+        #expect(relative.errors.contains("an absolute path"))
         let folder = try TemporaryFolder()
         #expect(try backUp(node, "--list", folder.path("none")).isSuccess == false)
         let other = try Server.alone()

@@ -35,7 +35,9 @@ extension ClusterScenarios.KeyspaceScenarios {
             // On a busy machine there may be no leader for longer than a change waits for one.
             guard set.isSuccess else { return false }
             #expect(
-                set.output == "Keyspace 'cache:': r = 1, w = 1; the rest as each node is set\n")
+                set.output
+                    == "Keyspace 'cache:': r = 1, w = 1; other values follow each node's settings\n"
+            )
             return true
         }
         try waitFor(["cache:"], at: cluster.nodes)

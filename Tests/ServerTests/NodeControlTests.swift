@@ -15,8 +15,8 @@ extension ProcessTests {
             let status = try control(server, "status")
             #expect(status.status == 0)
             #expect(status.output.hasPrefix("Cluster "))
-            #expect(status.output.contains("Node 1 serves; up for "))
-            #expect(status.output.contains("reachable"))
+            #expect(status.output.contains("Node 1 is ready; up for "))
+            #expect(status.output.contains(" reachable"))
 
             let ring = try control(server, "ring", "--table")
             #expect(ring.output.contains("64 partitions, n = 3, epoch 1"))
@@ -24,8 +24,8 @@ extension ProcessTests {
 
             let explain = try control(server, "explain", "a key")
             #expect(explain.output.hasPrefix("Key 'a key': slot "))
-            #expect(explain.output.contains("All replicas have the same."))
-            #expect(explain.output.contains("has it"))
+            #expect(explain.output.contains("All replicas agree."))
+            #expect(explain.output.contains("stored"))
 
             let metrics = try control(server, "metrics", "martlet_mem*")
             #expect(metrics.output.contains("martlet_members"))

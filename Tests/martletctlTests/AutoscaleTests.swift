@@ -99,12 +99,12 @@ import Testing
         let report = try #require(result.reports.last)
         #expect(
             report.line(stamp: "now")
-                == "now would add a node: keys past 500, in 3 readings (3 nodes; cpu 50 %, "
+                == "now would add a node: keys above 500, in 3 samples (3 nodes; cpu 50 %, "
                 + "disk 25 %, p99 2.0 ms, keys 700, requests 15/s)\n")
         #expect(
             report.json(timeMs: 7, isDry: true, [.keys: 500]).text
                 == #"{"time":7,"decision":"add","#
-                + #""text":"would add a node: keys past 500, in 3 readings","dry_run":true,"#
+                + #""text":"would add a node: keys above 500, in 3 samples","dry_run":true,"#
                 + #""node":null,"weight":null,"nodes":3,"figures":{"cpu_percent":50.0,"#
                 + #""disk_percent":25.0,"p99_ms":1.99,"keys":700.0,"#
                 + #""requests_per_second":15.0},"thresholds":"#
@@ -122,9 +122,9 @@ import Testing
         #expect(program.calls == "add x:1 x:2 x:3\n")
         #expect(
             result.reports.map(\.text).suffix(3) == [
-                "adds a node: keys past 500, in 3 readings",
-                "waits: the node that was provided has yet to join",
-                "waits: the last change was less than 5 min ago",
+                "adding a node: keys above 500, in 3 samples",
+                "waiting: the new node has not joined yet",
+                "waiting: the last change was less than 5 min ago",
             ])
     }
 
@@ -166,7 +166,7 @@ import Testing
         #expect(
             lines.dropFirst().first?.split(separator: " ").joined(separator: " ")
                 == "1 1,000 B 25 % 15/s 50 % 100 100")
-        #expect(lines.last == "No weight has to change.")
+        #expect(lines.last == "No weight changes needed.")
         #expect(!node.requests.contains { $0.hasPrefix("POST") })
     }
 
@@ -175,7 +175,7 @@ import Testing
         let words = ["--admin", "127.0.0.1:\(node.address.port)", "balance"]
         #expect(
             Program.run(words, password: nil).complaint
-                == "martletctl: the figures say nothing of weights now: partitions move\n")
+                == "martletctl: cannot suggest weights now: rebalancing is in progress\n")
     }
 
     // MARK: The program that provides nodes
@@ -190,10 +190,10 @@ import Testing
             }
         }
         #expect(failure("true") == nil)
-        #expect(failure("false") == .failed("'false add' has failed with status 1"))
+        #expect(failure("false") == .failed("'false add' failed with status 1"))
         #expect(
             failure("sleep", "1000")
-                == .failed("'sleep 1000' was ended, since it took longer than 1 s"))
+                == .failed("'sleep 1000' was killed: it timed out after 1 s"))
         #expect(
             failure("/none")
                 == .failed("'/none add' cannot be started: No such file or directory"))
@@ -203,14 +203,17 @@ import Testing
 
     @Test(
         arguments: [
-            ([], "by what? Give '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'"),
-            (["--cpu", "70"], "thresholds and '--nodes MIN-MAX' need each other"),
-            (["--weigh", "--nodes", "3-5"], "thresholds and '--nodes MIN-MAX' need each other"),
+            ([], "specify '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'"),
+            (["--cpu", "70"], "thresholds and '--nodes MIN-MAX' must be given together"),
+            (
+                ["--weigh", "--nodes", "3-5"],
+                "thresholds and '--nodes MIN-MAX' must be given together"
+            ),
             (["--cpu", "70", "--nodes", "3-5"], "'--command PROGRAM' is needed to start nodes"),
-            (["--nodes", "5-3"], "'--nodes' is such as 3-5, not '5-3'"),
-            (["--nodes", "5"], "'--nodes' is such as 3-5, not '5'"),
-            (["--cpu", "much"], "'--cpu' is a number above 0, not 'much'"),
-            (["--rest", "nan"], "'--rest' is a number above 0, not 'nan'"),
+            (["--nodes", "5-3"], "'--nodes' must be a range such as 3-5, not '5-3'"),
+            (["--nodes", "5"], "'--nodes' must be a range such as 3-5, not '5'"),
+            (["--cpu", "much"], "'--cpu' must be a positive number, not 'much'"),
+            (["--rest", "nan"], "'--rest' must be a positive number, not 'nan'"),
             (["--cpu"], "'--cpu' needs a value"), (["--gpu", "1"], "unknown argument '--gpu'"),
         ] as [([String], String)])
     func `what makes no sense is wrong usage`(words: [String], reason: String) {

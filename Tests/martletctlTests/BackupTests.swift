@@ -37,9 +37,9 @@ import Testing
             ])
         #expect(
             result.outcome.output == """
-                Backup monday is made.
+                Backup monday is complete.
 
-                node  folder       holds   copied  took
+                node  folder        size   copied  took
                    1  /b/node-1  4.0 MiB  2.0 MiB   3 s
 
                 """)
@@ -90,7 +90,7 @@ import Testing
 
     @Test func `the folder of a member that has left is listed and checked by another`() {
         let list = """
-            backup  node    holds  files
+            backup  node     size  files
             monday     1  4.0 MiB      5
             monday     2  4.0 MiB      5
 
@@ -99,7 +99,7 @@ import Testing
         let listed = run("--list", "/b", replies: [Self.status, done, done])
         #expect(listed.outcome.output == list)
         let checked = run("--check", "/b", replies: [Self.status] + repeatElement(done, count: 6))
-        #expect(checked.outcome.output == "All files of monday are as they were written.\n")
+        #expect(checked.outcome.output == "All files of monday passed verification.\n")
         #expect(checked.requests[3].hasSuffix(#""/b","node":1,"number":3,"check":true}"#))
         #expect(checked.requests[5].hasSuffix(#""/b","node":2,"number":3,"check":true}"#))
         let json = run("--list", "/b", "--json", replies: [Self.status, done, done])

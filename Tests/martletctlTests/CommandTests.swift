@@ -35,12 +35,12 @@ import Testing
         #expect(
             result.outcome.output == """
                 Cluster 0c: epoch 3, 256 partitions, n = 3, r = 2, w = 2
-                Node 1 serves; up for 1 h 1 min, version 0.1.0, 2 shards, 1 client, about 1234 keys, \
-                100 MiB of memory, 5.0 GiB of disk free
+                Node 1 is ready; up for 1 h 1 min, version 0.1.0, 2 shards, 1 client, \
+                about 1234 keys, 100 MiB of memory, 5.0 GiB of disk free
 
                    node  clients         admin           zone        weight   share  first  state
                 *     1  127.0.0.1:7379  127.0.0.1:7381  a              100  75.0 %     64  reachable
-                     12  127.0.0.1:7389  127.0.0.1:7391  b\\u{1b}[2J      50  25.0 %     20  away
+                     12  127.0.0.1:7389  127.0.0.1:7391  b\\u{1b}[2J      50  25.0 %     20  unreachable
 
                 """)
         #expect(result.requests.first?.hasPrefix("GET /v1/status HTTP/1.1\r\n") == true)
@@ -84,7 +84,7 @@ import Testing
         let output = run("status", replies: FakeNode.reply(reply)).outcome.output
         #expect(
             output.contains(
-                "Members are decided by nodes 1, 2 (term 7, node 2 leads); node 3 only follow\n"))
+                "Raft voters: nodes 1, 2 (term 7, leader: node 2); node 3 not voting\n"))
         #expect(output.contains("The disk is nearly full: new values are refused.\n"))
     }
 
@@ -96,8 +96,8 @@ import Testing
                 .split(separator: "\n").first
         }
         #expect(line(0)?.hasSuffix("r = 2, w = 2") == true)
-        #expect(line(1)?.hasSuffix("w = 2, but for 1 keyspace") == true)
-        #expect(line(2)?.hasSuffix("w = 2, but for 2 keyspaces") == true)
+        #expect(line(1)?.hasSuffix("w = 2, overridden in 1 keyspace") == true)
+        #expect(line(2)?.hasSuffix("w = 2, overridden in 2 keyspaces") == true)
     }
 
     @Test func `shards that refuse commands, and members that lag, are shown`() {
@@ -107,8 +107,8 @@ import Testing
             + #"{"behind":false}],"peers":[{"node":2,"lagging":false},{"node":3,"lagging":true}]}}"#
         let output = run("status", replies: FakeNode.reply(reply)).outcome.output
         #expect(output.contains("Overloaded: new commands are refused on 1 of 2 shards.\n"))
-        #expect(output.contains("Node 3 leaves requests unanswered.\n"))
-        #expect(!output.contains("Node 2 leaves"))
+        #expect(output.contains("Node 3 is not responding to requests in time.\n"))
+        #expect(!output.contains("Node 2 is not responding"))
     }
 
     @Test func `a node that does not serve yet says why`() {
@@ -117,7 +117,7 @@ import Testing
             + #""cluster":{"id":null}}"#
         let result = run("status", replies: FakeNode.reply(reply))
         #expect(
-            result.outcome.output.hasPrefix("No cluster yet.\nThe node does not serve: joining;"))
+            result.outcome.output.hasPrefix("No cluster yet.\nThe node is not ready: joining;"))
     }
 
     @Test func `with --json the answer is not touched`() {
@@ -141,8 +141,8 @@ import Testing
                 2 partitions, n = 3, epoch 4
                 1 partition with replicas in too few zones.
 
-                node  clients  zone  weight  vnodes  asked  first  asked
-                   1  x:1      a        100       2   1.50      1   1.00
+                node  clients  zone  weight  vnodes  target  first  target
+                   1  x:1      a        100       2    1.50      1    1.00
 
                 """)
         #expect(
@@ -170,10 +170,10 @@ import Testing
         #expect(
             result.outcome.output == """
                 Key 'a b': slot 1, position 00f2, partition 2
-                The replicas do not have the same, or did not all answer.
+                The replicas differ, or some did not respond.
 
                 node  clients  zone  state      type    siblings  bytes  expires at ms  timestamp  digest  context
-                   1  x:1      a     has it     string         2      3             99  5.0@1      0a      1@5:2
+                   1  x:1      a     stored     string         2      3             99  5.0@1      0a      1@5:2
                    2  y:1      b     no answer
 
                 Fallbacks, in order: 3, 4
@@ -192,8 +192,8 @@ import Testing
                 """
                 Fallbacks, in order: none
 
-                Hints that wait:
-                for node  kept by  siblings  bytes  digest  context
+                Pending hints:
+                for node  held by  siblings  bytes  digest  context
                        2        4         1      3  0a      1@5:2
 
                 """))
@@ -210,12 +210,12 @@ import Testing
         #expect(result.requests.first?.hasPrefix("GET /v1/hints HTTP") == true)
         #expect(
             result.outcome.output == """
-                Node 1 keeps 100 hints, 6.3 KiB; at most 1.0 GiB, for at most 1 h
+                Node 1 holds 100 hints, 6.3 KiB (size limit 1.0 GiB, age limit 1 h)
 
-                for node  clients         state       hints     size  oldest  per second  left  handed over
-                       2  127.0.0.1:7389  delivering    100  6.3 KiB     9 s          30   4 s           50
+                for node  clients         state       hints     size  oldest  per second  ETA  delivered
+                       2  127.0.0.1:7389  delivering    100  6.3 KiB     9 s          30  4 s         50
 
-                Node 2 misses dropped hints in 2 partitions: 7, 8
+                Node 2 needs repair after dropped hints in 2 partitions: 7, 8
 
                 """)
     }
@@ -232,16 +232,17 @@ import Testing
         #expect(result.requests.first?.hasPrefix("GET /v1/repair HTTP") == true)
         #expect(
             result.outcome.output == """
-                Node 1 compares every 5 min at least; others had missed 5 keys, 2.0 KiB, since it started
+                Node 1 runs anti-entropy at least every 5 min; it has repaired 5 keys (2.0 KiB) \
+                on other nodes since startup
 
-                with node  clients  partitions  the same  under way  for at most   differed  was sent
-                        2  x:1             256       255          1          9 s  1 segment  5 keys, 2.0 KiB
+                with node  clients  partitions  verified  in progress  oldest   differed  sent
+                        2  x:1             256       255            1     9 s  1 segment  5 keys, 2.0 KiB
 
-                Held back:
-                  1 partition with node 2: hints wait for it, and go first
+                Blocked:
+                  1 partition with node 2: pending hints must be delivered first
 
-                Traces of 40 deleted keys go when all have them
-                  3 partitions held back by node 2: it cannot be reached
+                Tombstones of 40 deleted keys are waiting to be purged
+                  3 partitions blocked by node 2: the node is unreachable
 
                 """)
         let now = run("repair", "now", "2", replies: FakeNode.reply(report))
@@ -268,7 +269,7 @@ import Testing
         #expect(node.requests.first?.hasSuffix(body) == true)
         #expect(
             outcome.output.hasPrefix(
-                "Node 1 compares partitions 17 to 18 with nodes 2, 3 now; 1 comparison must wait.\n"
+                "Node 1 is comparing partitions 17 to 18 with nodes 2, 3; 1 comparison deferred.\n"
             ))
     }
 
@@ -293,9 +294,9 @@ import Testing
             result.outcome.output.hasSuffix(
                 """
 
-                partition  with node  the same           differed  was sent    held back
-                        8          2  not yet          0 segments  nothing     it cannot be reached
-                        9          2  11 min 40 s ago  2 segments  1 key, 9 B  they differ, for 3 min
+                partition  with node  last verified      differed  sent        blocked by
+                        8          2  not yet          0 segments  nothing     the node is unreachable
+                        9          2  11 min 40 s ago  2 segments  1 key, 9 B  the replicas differ, for 3 min
                         7          2  1 min 1 s ago    0 segments  nothing
 
                 """))
@@ -320,7 +321,7 @@ import Testing
                 """
                 Key 'a': slot 1, position 00f2, partition 2
                 Keyspace 'cache: ': r = 1, w = 2, pr = 0, pw = 0, dw = 0
-                All replicas have the same.
+                All replicas agree.
 
                 """))
         let without = run(
@@ -413,7 +414,7 @@ import Testing
         let silent = run("status", replies: "")
         #expect(silent.outcome.status == .failed)
         let broken = run("status", replies: FakeNode.reply("{"))
-        #expect(broken.outcome.complaint.hasPrefix("martletctl: the answer is no JSON: "))
+        #expect(broken.outcome.complaint.hasPrefix("martletctl: the response is not valid JSON: "))
     }
 
     @Test func `version is told with and without a node`() {
@@ -442,7 +443,7 @@ import Testing
 
     @Test(
         arguments: [
-            ([], "which command?"), (["frob"], "unknown command 'frob'"),
+            ([], "no command given"), (["frob"], "unknown command 'frob'"),
             (["status", "x"], "usage: martletctl status"),
             (["explain"], "usage: martletctl explain KEY"),
             (["explain", "a", "b"], "usage: martletctl explain KEY"),
@@ -464,11 +465,11 @@ import Testing
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],
-                "a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by 'x=3'"
+                "expected n=, r=, w=, pr=, pw= or dw=, not 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],
-                "a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by 'r'"
+                "expected n=, r=, w=, pr=, pw= or dw=, not 'r'"
             ),
             (["keyspace", "set", "a:", "r=1", "r=2"], "'r' is given twice"),
             (["ring", "--tables"], "unknown argument '--tables'"),
@@ -478,7 +479,7 @@ import Testing
             (["help", "frob"], "unknown command 'frob'"),
             (
                 ["placement"],
-                "which nodes? For three of equal weight: martletctl placement 100 100 100"
+                "no nodes given; for example: martletctl placement 100 100 100"
             ),
             (["placement", "--n", "0", "1"], "'--n' must be 1 to 9"),
             (["placement", "--partitions", "100", "1"], "'--partitions' must be a power of two"),

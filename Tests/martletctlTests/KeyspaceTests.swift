@@ -29,13 +29,13 @@ import Testing
                 prefix   r    w  pr      pw  dw  n
                 b\\u{1b}  -  ALL   -  QUORUM   -  -
                 cache:   1    1   -       0   -  2
-                All else is under the settings of the nodes.
+                All other keys use each node's settings.
 
                 """)
         #expect(run("list", "--json", reply: Self.report).outcome.output == Self.report + "\n")
         let none = run("list", reply: #"{"epoch":4,"n":3,"keyspaces":[]}"#)
         #expect(
-            none.outcome.output == "No keyspaces: all keys are under the settings of the nodes.\n")
+            none.outcome.output == "No keyspaces: all keys use each node's settings.\n")
     }
 
     @Test func `what reads may miss is said`() {
@@ -49,8 +49,8 @@ import Testing
             doubtful.outcome.output.hasSuffix(
                 """
                 Note: 'cache:': r + w is 2.
-                All else is under the settings of the nodes, at this one r = 2, w = 2, pr = 0, \
-                pw = 0, dw = 0.
+                All other keys use each node's settings (this node: r = 2, w = 2, pr = 0, \
+                pw = 0, dw = 0).
 
                 """))
     }
@@ -63,18 +63,19 @@ import Testing
         #expect(result.request.hasSuffix("\r\n\r\n" + #"{"r":"1","w":"One"}"#))
         #expect(
             result.outcome.output
-                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0, n = 2; the rest as each node is set\n"
+                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0, n = 2; "
+                + "other values follow each node's settings\n"
         )
         let bare = run(
             "set", "x", "r=default",
             reply: #"{"keyspaces":[{"prefix":"x","r":null,"w":null,"pr":null}]}"#)
-        #expect(bare.outcome.output == "Keyspace 'x': all as each node is set\n")
+        #expect(bare.outcome.output == "Keyspace 'x': all values follow each node's settings\n")
     }
 
     @Test func `unset says that it is done`() {
         let result = run("unset", "a/b", reply: Self.report)
         #expect(result.request.hasPrefix("DELETE /v1/keyspaces?prefix=a%2Fb HTTP/1.1\r\n"))
-        #expect(result.outcome == .init(status: .done, output: "Keyspace 'a/b' is removed\n"))
+        #expect(result.outcome == .init(status: .done, output: "Keyspace 'a/b' removed\n"))
     }
 
     @Test func `what is refused is said, and exits with 1`() {

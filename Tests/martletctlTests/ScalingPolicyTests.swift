@@ -41,17 +41,17 @@ import Testing
         }
         #expect(
             policy.decide(Self.reading(at: 5, cpu: 90))
-                == .add(because: "cpu past 70 %, in 3 readings"))
+                == .add(because: "cpu above 70 %, in 3 samples"))
     }
 
     @Test func `a node goes when the others would stay well below, for longer`() {
         var policy = ScalingPolicy(Self.rules)
         // 70 % · 0.75 is 52.5 %, which three have when four have 39.4 %.
         let busy = decide(&policy, 0..<20) { Self.reading(at: $0, nodes: 4, cpu: 40) }
-        #expect(busy == .wait("nothing has to change", isFinal: true))
+        #expect(busy == .wait("no change needed", isFinal: true))
         let early = decide(&policy, 20..<29) { Self.reading(at: $0, nodes: 4, cpu: 39) }
         #expect(
-            early == .wait("node 4 may not be needed: 9 of 10 readings say so", isFinal: false))
+            early == .wait("node 4 may not be needed: 9 of 10 samples", isFinal: false))
         guard case .remove(node: 4, _) = policy.decide(Self.reading(at: 29, nodes: 4, cpu: 39))
         else {
             Issue.record("it stays")
@@ -63,18 +63,18 @@ import Testing
         var full = ScalingPolicy(Self.rules)
         #expect(
             decide(&full, 0..<9) { Self.reading(at: $0, nodes: 5, cpu: 99) }
-                == .wait("cpu past 70 %, but there may be 5 at most", isFinal: true))
+                == .wait("cpu above 70 %, but the node limit is 5", isFinal: true))
         var few = ScalingPolicy(Self.rules)
         #expect(
             few.decide(Self.reading(at: 0, nodes: 2, cpu: nil))
-                == .add(because: "there are to be 3 at least"))
+                == .add(because: "below the minimum of 3 nodes"))
         var rules = Self.rules
         rules.nodes = 1...5
         for rules in [Self.rules, rules] {
             var idle = ScalingPolicy(rules)
             #expect(
                 decide(&idle, 0..<50) { Self.reading(at: $0, cpu: 0) }
-                    == .wait("nothing has to change", isFinal: true))
+                    == .wait("no change needed", isFinal: true))
         }
     }
 
@@ -82,17 +82,17 @@ import Testing
         var policy = ScalingPolicy(Self.rules)
         #expect(
             decide(&policy, 0..<50) { Self.reading(at: $0, nodes: 4, cpu: nil) }
-                == .wait("not known: cpu", isFinal: true))
+                == .wait("metrics unavailable: cpu", isFinal: true))
         // Nor does a policy without a threshold.
         var blind = ScalingPolicy(ScalingPolicy.Rules(nodes: 1...9, weighs: true))
         #expect(
             decide(&blind, 0..<50) { Self.reading(at: $0, nodes: 4) }
-                == .wait("nothing has to change", isFinal: true))
+                == .wait("no change needed", isFinal: true))
     }
 
     @Test(arguments: [
-        (ClusterReading.Obstacle.moving, "partitions move", false),
-        (.leaderless, "the members have no leader", true),
+        (ClusterReading.Obstacle.moving, "rebalancing is in progress", false),
+        (.leaderless, "the cluster has no leader", true),
         (.away([2]), "node 2 cannot be reached", true),
         (.away([2, 3]), "nodes 2, 3 cannot be reached", true),
     ]) func `nothing changes while something is in the way, and copying is not taken for load`(
@@ -108,8 +108,8 @@ import Testing
         #expect(
             policy.decide(Self.reading(at: 9, cpu: 90))
                 == (obstacle == .moving
-                    ? .wait("cpu past 70 %, in 1 of 3 readings", isFinal: false)
-                    : .add(because: "cpu past 70 %, in 10 readings")))
+                    ? .wait("cpu above 70 %, in 1 of 3 samples", isFinal: false)
+                    : .add(because: "cpu above 70 %, in 10 samples")))
     }
 
     @Test func `there is a rest after each change, whoever made it, and after a start`() {
@@ -121,7 +121,7 @@ import Testing
         #expect(decide(&policy, 10..<19) { Self.reading(at: $0, cpu: 90) } == rest)
         #expect(
             policy.decide(Self.reading(at: 19, cpu: 90))
-                == .add(because: "cpu past 70 %, in 10 readings"))
+                == .add(because: "cpu above 70 %, in 10 samples"))
         #expect(policy.decide(Self.reading(at: 20, cpu: 90, epoch: 2)) == rest)
 
         var young = Self.reading(at: 0, cpu: 90)
@@ -145,9 +145,9 @@ import Testing
             }
         }
         #expect(nodes == 2)
-        let late = "the node that was provided has not joined within 3 min 20 s: see its log"
+        let late = "the new node has not joined within 3 min 20 s: see its log"
         #expect(told.count { $0 == late } == 2)
-        #expect(told.last?.hasSuffix("with 2 that did not join since this program began") == true)
+        #expect(told.last?.hasSuffix("counting 2 started by this run that never joined") == true)
         // When one comes after all, there is room for none but the other.
         for step in 400..<420 {
             let decision = policy.decide(Self.reading(at: step, nodes: 4, cpu: 90, epoch: 2))

@@ -50,7 +50,7 @@ import Testing
     @Test(arguments: [
         ("", "the connection was closed"), ("-ERR wrong port\r\n", "not an HTTP server"),
         ("SSH-2.0\r\n\r\n", "not an HTTP server"), ("HTTP/1.1 x\r\n\r\n", "not an HTTP server"),
-        ("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nshort", "the answer is cut off"),
+        ("HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\nshort", "the response is truncated"),
     ])
     func `anything else is no reply`(text: String, reason: String) {
         #expect(throws: HTTPFailure(description: reason)) { try HTTPReply(Array(text.utf8)) }

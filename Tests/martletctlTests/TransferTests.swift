@@ -30,19 +30,19 @@ import Testing
         """
 
     private static let described = """
-        Partitions move: 109 vnodes left to copy
+        Rebalancing: 109 vnodes left to copy
 
-        node  clients  vnodes  to be  to get  to give
-           1  x:1          64     48       0       16
-           2  x:2          10      0       0       10  leaves
-           4  x:4          83    192     109        0
+        node  clients  vnodes  target  incoming  outgoing
+           1  x:1          64      48         0        16
+           2  x:2          10       0         0        10  leaving
+           4  x:4          83     192       109         0
 
-        Under way:
-        from  to  partitions  stage        held back
-           -   4           1  filled
-           1   4           1  handed over  nodes 3, 5 cannot be reached
+        Active transfers:
+        from  to  partitions  stage        blocked by
+           -   4           1  catching up
+           1   4           1  switching    nodes 3, 5 cannot be reached
            2   4           1  announced
-           2   4           2  filled       node 3 cannot be reached
+           2   4           2  catching up  node 3 cannot be reached
 
         """
 
@@ -63,7 +63,7 @@ import Testing
             last
                 == .init(
                     status: .done,
-                    output: "Nothing moves: all members hold what they are to hold.\n"))
+                    output: "No transfers: all partitions are on their target nodes.\n"))
         #expect(!run("transfers", "--watch", "--json", reply: Self.stillness).outcome.isWatched)
     }
 
@@ -92,11 +92,11 @@ import Testing
         (["leave"], "usage: martletctl leave [--plan] NODE..."),
         (["leave", "--now", "2"], "usage: martletctl leave [--plan] NODE..."),
         (["weigh", "2"], "usage: martletctl weigh [--plan] NODE WEIGHT"),
-        (["weigh", "2", "x"], "a weight is a number, not 'x'"),
+        (["weigh", "2", "x"], "the weight must be a number, not 'x'"),
         (["transfers", "2"], "usage: martletctl transfers"),
         (
             ["leave", "2", "--watch"],
-            "'--watch' is for commands that only look at what a node does"
+            "'--watch' works only with commands that report status"
         ),
     ]) func `what makes no sense is not sent`(arguments: [String], reason: String) {
         #expect(
@@ -114,9 +114,9 @@ import Testing
                 + #"{"number":2,"vnodes":10,"vnodes_wanted":0,"leaving":true,"reachable":true},"#
                 + #"{"number":4,"vnodes":83,"vnodes_wanted":192}]}"#
             let output = run("status", reply: reply).outcome.output
-            #expect(output.contains("reachable, leaves\n"))
+            #expect(output.contains("reachable, leaving\n"))
             return output.contains(
-                "\nPartitions move: node 2 leaves, and has 10; node 4 has 83 of 192\n")
+                "\nRebalancing: node 2 leaving, 10 left; node 4 has 83 of 192\n")
         }
         #expect(line(#","moving":true"#))
         #expect(!line(""))

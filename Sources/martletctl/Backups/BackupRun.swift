@@ -51,7 +51,7 @@ struct BackupRun {
             let isWaiting = ["staged", "paused"].contains(status["cluster"]?["plan"]?.string)
             let isMoving = !isWaiting && status["cluster"]?["moving"]?.bool ?? false
             guard words.task == .make, isMoving else { return try members(status) }
-            progress.say("waits until partitions have moved (see 'martletctl transfers')")
+            progress.say("waiting for rebalancing to finish (see 'martletctl transfers')")
             SystemClock.sleep(ms: Self.pauseMs * 5)
         }
     }
@@ -62,7 +62,7 @@ struct BackupRun {
             let number = member["number"]?.integer ?? 0
             let text = member["admin_address"]?.string ?? ""
             guard let address = invocation.client.address(of: member) else {
-                throw .failed("node \(number) is at no known address: '\(text)'")
+                throw .failed("node \(number) has an invalid admin address: '\(text)'")
             }
             if let other = nodes.first(where: { $0.client.address == address }) {
                 throw .failed(
@@ -88,7 +88,7 @@ struct BackupRun {
             let defect = BackupText.defect(reports, name)
             if defect == nil {
                 if let keep = words.keep, let defect = prune(keeping: keep, at: nodes) {
-                    throw .failed("backup \(name) is made, but older ones stay: \(defect)")
+                    throw .failed("backup \(name) is complete, but pruning failed: \(defect)")
                 }
                 return invocation.wantsJSON
                     ? BackupText.json(reports, name) : BackupText.describe(reports, name)
@@ -116,7 +116,7 @@ struct BackupRun {
         let survey = BackupSurvey(carryOut(order([]), at: nodes), cluster: cluster)
         if let defect = BackupText.defect(survey.blindSpots, nil) { throw .failed(defect) }
         guard !survey.catalog.sets.isEmpty else {
-            throw .failed("no member finds a backup in \(words.directory)")
+            throw .failed("no member found a backup in \(words.directory)")
         }
         return survey
     }
@@ -137,7 +137,7 @@ struct BackupRun {
         }
         let reports = carryOut("check", of: choice.parts, survey, at: nodes)
         if let defect = BackupText.defect(reports, nil) {
-            throw .failed("backup '\(choice.name)' does not pass the check: \(defect)")
+            throw .failed("backup '\(choice.name)' failed verification: \(defect)")
         }
         if let node = choice.parts.map({ survey.address(of: $0).reader })
             .first(where: survey.earlierReleases.contains)
@@ -148,7 +148,7 @@ struct BackupRun {
         }
         return invocation.wantsJSON
             ? BackupText.json(reports, choice.name)
-            : "All files of \(choice.name) are as they were written.\n"
+            : "All files of \(choice.name) passed verification.\n"
     }
 
     /// Returns what went wrong; nil for nothing.

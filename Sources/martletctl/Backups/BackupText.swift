@@ -7,7 +7,7 @@ enum BackupText {
     /// What keeps the members' backups from belonging together.
     static func defect(_ reports: [JSON], _ name: String?) -> String? {
         let failed = reports.filter { $0["state"] != "done" }.map { report in
-            "node \(report["node"]?.integer ?? 0): \(report["reason"]?.string ?? "it has not ended")"
+            "node \(report["node"]?.integer ?? 0): \(report["reason"]?.string ?? "not finished")"
         }
         guard failed.isEmpty else { return failed.joined(separator: "; ") }
         guard let name else { return nil }
@@ -15,7 +15,7 @@ enum BackupText {
             report["backups"]?.elements.last { $0["name"] == .string(name) }?["epoch"]
         }
         return epochs.allSatisfy { $0 == epochs[0] && $0 != nil }
-            ? nil : "the members have changed meanwhile"
+            ? nil : "the membership changed during the backup"
     }
 
     static func json(_ reports: [JSON], _ name: String? = nil) -> String {
@@ -25,7 +25,7 @@ enum BackupText {
 
     static func describe(_ reports: [JSON], _ name: String) -> String {
         var table = Table([
-            ("node", .right), ("folder", .left), ("holds", .right), ("copied", .right),
+            ("node", .right), ("folder", .left), ("size", .right), ("copied", .right),
             ("took", .right),
         ])
         for report in reports {
@@ -37,12 +37,12 @@ enum BackupText {
                 Figures.span(seconds: (report["milliseconds"]?.integer ?? 0) / 1000),
             ])
         }
-        return "Backup \(name) is made.\n\n" + table.text
+        return "Backup \(name) is complete.\n\n" + table.text
     }
 
     static func list(_ catalog: BackupCatalog) -> String {
         var table = Table([
-            ("backup", .left), ("node", .right), ("holds", .right), ("files", .right),
+            ("backup", .left), ("node", .right), ("size", .right), ("files", .right),
         ])
         for set in catalog.sets {
             for part in set.intactParts {
@@ -55,7 +55,7 @@ enum BackupText {
         let incomplete = catalog.sets.filter { $0.defect != nil }
         guard !incomplete.isEmpty else { return table.text }
         let names = incomplete.map { $0.name ?? $0.title }.joined(separator: ", ")
-        return table.text + "\nNot all members have: \(names)\n"
+        return table.text + "\nIncomplete backups: \(names)\n"
             + incomplete.compactMap(\.defect).map { "  \($0)\n" }.joined()
     }
 

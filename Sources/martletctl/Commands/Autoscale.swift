@@ -78,10 +78,10 @@ struct AutoscaleWords {
         let scales = !plan.rules.thresholds.isEmpty
         guard scales || plan.rules.weighs else {
             throw .usage(
-                "by what? Give '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'")
+                "specify '--cpu', '--disk', '--p99', '--keys', '--requests' or '--weigh'")
         }
         guard scales == (nodes != nil) else {
-            throw .usage("thresholds and '--nodes MIN-MAX' need each other")
+            throw .usage("thresholds and '--nodes MIN-MAX' must be given together")
         }
         guard !scales || plan.isDry || !plan.program.isEmpty else {
             throw .usage("'--command PROGRAM' is needed to start nodes")
@@ -102,7 +102,7 @@ struct AutoscaleWords {
         let text = try value(of: word, &words)
         // A year of seconds is as good as any; more would not fit the clock's nanoseconds.
         guard let number = Double(text), number > 0, number < 1e15 else {
-            throw .usage("'\(word)' is a number above 0, not '\(text)'")
+            throw .usage("'\(word)' must be a positive number, not '\(text)'")
         }
         return number
     }
@@ -113,7 +113,7 @@ struct AutoscaleWords {
         let text = try value(of: word, &words)
         let ends = text.split(separator: "-", omittingEmptySubsequences: false).map { Int($0) }
         guard ends.count == 2, let least = ends[0], let most = ends[1], 1 <= least, least <= most
-        else { throw .usage("'\(word)' is such as 3-5, not '\(text)'") }
+        else { throw .usage("'\(word)' must be a range such as 3-5, not '\(text)'") }
         return least...most
     }
 }

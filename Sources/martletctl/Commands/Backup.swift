@@ -47,7 +47,7 @@ struct BackupWords {
             case "--keep":
                 let text = try Self.value(of: word, &words)
                 guard let count = Int(text), count > 0 else {
-                    throw .usage("'--keep' is how many to keep, not '\(text)'")
+                    throw .usage("'--keep' must be a positive integer, not '\(text)'")
                 }
                 keep = count
             default:
@@ -61,7 +61,7 @@ struct BackupWords {
             directory.isEmpty == (task == .stop)
         else { throw .usage("usage: martletctl \(invocation.command.synopsis)") }
         guard directory.isEmpty || directory.hasPrefix("/") else {
-            throw .usage("'\(directory)' is no absolute path: each node looks for it by itself")
+            throw .usage("'\(directory)' must be an absolute path: each node resolves it locally")
         }
     }
 

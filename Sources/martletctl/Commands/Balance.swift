@@ -34,7 +34,7 @@ private enum BalanceText {
         func look(at seconds: Double) throws(Failure) -> ClusterReading {
             let reading = try observer.look(atSeconds: seconds)
             guard let obstacle = reading.obstacle else { return reading }
-            throw .failed("the figures say nothing of weights now: \(obstacle.text)")
+            throw .failed("cannot suggest weights now: \(obstacle.text)")
         }
         // Requests are the difference of two looks.
         _ = try look(at: 0)
@@ -62,7 +62,7 @@ private enum BalanceText {
 
     static func describe(_ reading: ClusterReading) -> String {
         var table = Table([
-            ("node", .right), ("stores", .right), ("disk", .right), ("requests", .right),
+            ("node", .right), ("data", .right), ("disk", .right), ("requests", .right),
             ("cpu", .right), ("weight", .right), ("suggested", .right),
         ])
         var orders = ""
@@ -76,8 +76,8 @@ private enum BalanceText {
             if weight != member.weight { orders += "martletctl weigh \(member.number) \(weight)\n" }
         }
         guard reading.members.count > reading.n else {
-            return table.text + "\nAll members hold everything, whatever their weights.\n"
+            return table.text + "\nEvery member stores all keys, so weights have no effect.\n"
         }
-        return table.text + "\n" + (orders.isEmpty ? "No weight has to change.\n" : orders)
+        return table.text + "\n" + (orders.isEmpty ? "No weight changes needed.\n" : orders)
     }
 }

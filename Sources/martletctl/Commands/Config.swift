@@ -4,7 +4,7 @@ internal import MartletPlatform
 extension Command {
     static let config = Command(
         name: "config", synopsis: "config get|set|rewrite ...",
-        summary: "Show or change the settings of one node, or change them on all.",
+        summary: "Show or change settings on one node, or change them on all.",
         details: """
             config get [PATTERN]           Prints the settings that match, such as 'slowlog-*'.
             config set [--all] NAME VALUE  Changes a setting until the node restarts.

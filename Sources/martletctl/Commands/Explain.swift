@@ -31,14 +31,14 @@ private enum ExplainText {
         out += keyspaceLine(report)
         out +=
             report["agree"]?.bool ?? false
-            ? "All replicas have the same.\n"
-            : "The replicas do not have the same, or did not all answer.\n"
+            ? "All replicas agree.\n"
+            : "The replicas differ, or some did not respond.\n"
         out += "\n" + table(report["replicas"]?.elements ?? [])
         let fallbacks = report["fallbacks"]?.elements.compactMap(\.integer) ?? []
         let list = fallbacks.map(String.init).joined(separator: ", ")
         out += "\nFallbacks, in order: \(list.isEmpty ? "none" : list)\n"
         let hints = report["hints"]?.elements ?? []
-        return hints.isEmpty ? out : out + "\nHints that wait:\n" + table(ofHints: hints)
+        return hints.isEmpty ? out : out + "\nPending hints:\n" + table(ofHints: hints)
     }
 
     private static func keyspaceLine(_ report: JSON) -> String {
@@ -52,7 +52,7 @@ private enum ExplainText {
 
     private static func table(ofHints hints: [JSON]) -> String {
         var table = Table([
-            ("for node", .right), ("kept by", .right), ("siblings", .right), ("bytes", .right),
+            ("for node", .right), ("held by", .right), ("siblings", .right), ("bytes", .right),
             ("digest", .left), ("context", .left),
         ])
         for hint in hints {
@@ -91,7 +91,7 @@ private enum ExplainText {
 
     private static func state(_ replica: JSON) -> String {
         switch replica["state"]?.string {
-        case "object": "has it"
+        case "object": "stored"
         case "tombstone": "deleted"
         case "none": "never seen"
         default: replica["error"]?.string ?? "unknown"

@@ -27,15 +27,15 @@ private enum HintsText {
         let bound = Figures.bytes(Double(report["bytes_max"]?.integer ?? 0))
         let age = Figures.span(seconds: report["age_seconds_max"]?.integer ?? 0)
         var out =
-            "Node \(node) keeps \(Figures.plural(records, "hint")), "
-            + "\(Figures.bytes(Double(bytes))); at most \(bound), for at most \(age)\n"
+            "Node \(node) holds \(Figures.plural(records, "hint")), "
+            + "\(Figures.bytes(Double(bytes))) (size limit \(bound), age limit \(age))\n"
         if !targets.isEmpty { out += "\n" + table(targets) }
         for target in targets {
             let dirty = target["dirty_partitions"]?.elements.compactMap(\.integer) ?? []
             guard !dirty.isEmpty else { continue }
             let list = dirty.prefix(20).map(String.init).joined(separator: ", ")
             out +=
-                "\nNode \(target["number"]?.integer ?? 0) misses dropped hints in "
+                "\nNode \(target["number"]?.integer ?? 0) needs repair after dropped hints in "
                 + "\(Figures.plural(dirty.count, "partition")): \(list)"
                 + (dirty.count > 20 ? ", …\n" : "\n")
         }
@@ -45,8 +45,8 @@ private enum HintsText {
     private static func table(_ targets: [JSON]) -> String {
         var table = Table([
             ("for node", .right), ("clients", .left), ("state", .left), ("hints", .right),
-            ("size", .right), ("oldest", .right), ("per second", .right), ("left", .right),
-            ("handed over", .right),
+            ("size", .right), ("oldest", .right), ("per second", .right), ("ETA", .right),
+            ("delivered", .right),
         ])
         for target in targets {
             table.append([

@@ -49,20 +49,20 @@ private enum KeyspaceText {
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
         let rest = text(ofSettings: report["settings"])
-        guard !keyspaces.isEmpty else { return "No keyspaces: all keys are under " + rest }
+        guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
             table.append(
                 [keyspace["prefix"]?.string ?? ""] + names.map { text(keyspace[$0]) ?? "-" })
         }
         let doubts = keyspaces.map { doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ") }.joined()
-        return table.text + doubts + "All else is under " + rest
+        return table.text + doubts + "All other keys use " + rest
     }
 
     private static func text(ofSettings settings: JSON?) -> String {
-        guard let settings else { return "the settings of the nodes.\n" }
+        guard let settings else { return "each node's settings.\n" }
         let numbers = quorums.map { "\($0) = \(settings[$0]?.integer ?? 0)" }
-        return "the settings of the nodes, at this one \(numbers.joined(separator: ", ")).\n"
+        return "each node's settings (this node: \(numbers.joined(separator: ", "))).\n"
             + doubt(of: settings)
     }
 
@@ -78,7 +78,7 @@ private enum KeyspaceText {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard sides.count == 2, names.contains(String(sides[0])) else {
-                throw .usage("a keyspace is set by n=, r=, w=, pr=, pw= or dw=, not by '\(word)'")
+                throw .usage("expected n=, r=, w=, pr=, pw= or dw=, not '\(word)'")
             }
             guard !members.contains(where: { $0.name == sides[0] }) else {
                 throw .usage("'\(sides[0])' is given twice")
@@ -92,8 +92,8 @@ private enum KeyspaceText {
                 text(keyspace?[name]).map { "\(name) = \($0)" }
             }
             return "Keyspace '\(Table.printable(prefix))': "
-                + (set.isEmpty ? "all" : set.joined(separator: ", ") + "; the rest")
-                + " as each node is set\n"
+                + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
+                + " follow each node's settings\n"
                 + plan(report)
         }
     }
@@ -103,13 +103,13 @@ private enum KeyspaceText {
     ) throws(Failure) -> String {
         let body = try invocation.client.send("DELETE", path(prefix), body: [:])
         return try invocation.show(body) { report in
-            "Keyspace '\(Table.printable(prefix))' is removed\n" + plan(report)
+            "Keyspace '\(Table.printable(prefix))' removed\n" + plan(report)
         }
     }
 
     private static func plan(_ report: JSON) -> String {
         report["moving"] == .bool(true)
-            ? "There is a plan: 'martletctl transfers --watch' shows how far it is.\n" : ""
+            ? "Rebalancing is planned: 'martletctl transfers --watch' shows the progress.\n" : ""
     }
 
     private static func path(_ prefix: String) -> String {

@@ -55,7 +55,7 @@ struct PlacementRequest {
             }
         }
         for nodes in [before, after ?? before] where !nodes.contains(where: { $0.weight > 0 }) {
-            throw .usage("which nodes? For three of equal weight: martletctl placement 100 100 100")
+            throw .usage("no nodes given; for example: martletctl placement 100 100 100")
         }
     }
 

@@ -36,11 +36,11 @@ extension Command {
         "Copying continues where it stopped, and includes the changes made during the pause.")
 
     static let abort = order(
-        "abort", "Take back the changes of the plan.",
+        "abort", "Cancel the plan and revert its changes.",
         """
-        Members become what they were before the plan: who was to leave stays, weights and zones
-        are the former ones, and nodes that have joined leave again, and end. Who was removed stays
-        so. What has moved moves back while clients go on; nothing is lost.
+        Restores the membership from before the plan: decommissions are canceled, weights and zones
+        are reverted, and nodes that joined leave the cluster and exit. Forgotten members stay
+        removed. Partitions move back while clients are served; no data is lost.
 
         It does not wait for members that are down: partitions that are moving return to a single
         set of replicas within seconds. Partitions that had finished moving go back when all their
@@ -59,7 +59,7 @@ extension Command {
             run: { invocation throws(Failure) in
                 let words = try invocation.words(0...1)
                 for word in words where UInt64(word) == nil {
-                    throw .usage("a plan is named by its number, not by '\(word)'")
+                    throw .usage("the plan must be a number, not '\(word)'")
                 }
                 let body = JSON.object(words.map { JSON.Member("plan", .string($0)) })
                 let answer = try invocation.client.send("POST", "/v1/" + name, body: body)
@@ -75,13 +75,13 @@ enum PlanText {
     static func describe(_ plan: JSON) -> String? {
         guard let state = plan["state"]?.string else { return nil }
         let number = plan["number"]?.integer ?? 0
-        let name = plan["aborted"]?.bool ?? false ? "The way back from plan" : "Plan"
+        let name = plan["aborted"]?.bool ?? false ? "The rollback of plan" : "Plan"
         let obstacle = plan["obstacle"]?.string.map { ": " + $0 } ?? ""
         var lines = ["\(name) \(number) is \(state)\(obstacle)"]
         lines += (plan["changes"]?.elements ?? []).map { "- " + ($0.string ?? "") }
         lines.append(progress(plan))
         if let least = plan["moves_least"]?.integer {
-            var parts = ["The least possible: " + Figures.plural(least, "vnode")]
+            var parts = ["Minimum to copy: " + Figures.plural(least, "vnode")]
             if let bytes = plan["bytes_least"]?.number {
                 parts.append("about " + Figures.bytes(bytes))
             }
@@ -97,7 +97,7 @@ enum PlanText {
     private static func progress(_ plan: JSON) -> String {
         let all = max(0, plan["moves"]?.integer ?? 0)
         let left = min(all, max(0, plan["moves_left"]?.integer ?? 0))
-        guard all > 0 else { return "Nothing has to be copied" }
+        guard all > 0 else { return "Nothing to copy" }
         let done = Double(all - left) / Double(all)
         let filled = Int(done * Double(barWidth))
         let bar =
@@ -108,7 +108,7 @@ enum PlanText {
         if let bytes = plan["bytes_left"]?.number { parts.append("about " + Figures.bytes(bytes)) }
         if let rate = plan["bytes_per_second"]?.number { parts.append(Figures.bytes(rate) + "/s") }
         if let seconds = plan["seconds_left"]?.integer {
-            parts.append(Figures.span(seconds: seconds) + " to go")
+            parts.append(Figures.span(seconds: seconds) + " remaining")
         }
         return parts.joined(separator: ", ")
     }

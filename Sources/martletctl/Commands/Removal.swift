@@ -24,7 +24,7 @@ extension Command {
 
     static let remove = Command(
         name: "remove", synopsis: "remove [--plan] NODE...",
-        summary: "The same as forget.", details: forget.details, run: forget.run)
+        summary: "Alias for forget.", details: forget.details, run: forget.run)
 
     static let recover = Command(
         name: "recover", synopsis: "recover [--plan] NODE...",
@@ -59,9 +59,9 @@ private enum RemovalText {
         if nodes.count < invocation.words.count {
             let list = AdminClient.encoded(nodes.joined(separator: ","))
             return try invocation.show("\(path)?nodes=\(list)") { report in
-                let obstacle = report["obstacle"]?.string.map { "In the way: \($0).\n" }
+                let obstacle = report["obstacle"]?.string.map { "Blocked: \($0).\n" }
                 return describe(report, "Planned:")
-                    + (obstacle ?? "Nothing is in the way, as far as this node knows.\n")
+                    + (obstacle ?? "Nothing blocks this change, as far as this node knows.\n")
             }
         }
         let body = JSON.object([JSON.Member("nodes", .array(nodes.map { .string($0) }))])

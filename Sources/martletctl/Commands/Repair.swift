@@ -43,7 +43,7 @@ private enum RepairWords {
         var hasPart = false
         while let word = words.popFirst() {
             guard word.hasPrefix("--") else {
-                guard let node = Int(word) else { throw .usage("'\(word)' is no member's number") }
+                guard let node = Int(word) else { throw .usage("'\(word)' is not a node number") }
                 guard order.allSatisfy({ $0.name != "node" }) else {
                     throw .usage("name one member, or none for all")
                 }
@@ -55,7 +55,7 @@ private enum RepairWords {
                 throw .usage("'\(word)' needs a value")
             }
             guard !hasPart else {
-                throw .usage("'--partition', '--slots' and '--key' do not go together")
+                throw .usage("'--partition', '--slots' and '--key' are mutually exclusive")
             }
             hasPart = true
             switch sides[0] {
@@ -86,13 +86,13 @@ private enum RepairText {
         let node = report["node"]?.integer ?? 0
         var out = report["begun"]?["nodes"] == nil ? "" : begun(report, by: node)
         out +=
-            "Node \(node) compares every \(period) at least; others had "
-            + "missed \(Figures.plural(keys, "key")), \(bytes), since it started\n"
+            "Node \(node) runs anti-entropy at least every \(period); it has "
+            + "repaired \(Figures.plural(keys, "key")) (\(bytes)) on other nodes since startup\n"
         let peers = report["peers"]?.elements ?? []
         guard !peers.isEmpty else { return out }
         out += "\n" + table(of: peers)
         let obstacles = peers.flatMap(obstacles)
-        if !obstacles.isEmpty { out += "\nHeld back:\n" + obstacles.joined() }
+        if !obstacles.isEmpty { out += "\nBlocked:\n" + obstacles.joined() }
         out += tombstones(report["tombstones"])
         let partitions = report["partitions"]?.elements ?? []
         return partitions.isEmpty ? out : out + "\n" + table(ofPartitions: partitions)
@@ -102,7 +102,7 @@ private enum RepairText {
     private static func begun(_ report: JSON, by node: Int) -> String {
         let nodes = (report["begun"]?["nodes"]?.elements ?? []).compactMap(\.integer)
         guard !nodes.isEmpty else {
-            return "Nothing to compare: node \(node) shares none of that with another one.\n\n"
+            return "Nothing to compare: node \(node) shares no selected partition with a peer.\n\n"
         }
         let partitions = (report["partitions"]?.elements ?? []).compactMap {
             $0["partition"]?.integer
@@ -111,19 +111,19 @@ private enum RepairText {
             if let first = partitions.first, let last = partitions.last {
                 first == last ? "partition \(first)" : "partitions \(first) to \(last)"
             } else {
-                "all that it shares"
+                "all shared partitions"
             }
         let names = nodes.map(String.init).joined(separator: ", ")
         let later = report["begun"]?["later"]?.integer ?? 0
-        return "Node \(node) compares \(what) with node\(nodes.count == 1 ? "" : "s") \(names) now"
-            + (later > 0 ? "; \(Figures.plural(later, "comparison")) must wait.\n\n" : ".\n\n")
+        return "Node \(node) is comparing \(what) with node\(nodes.count == 1 ? "" : "s") \(names)"
+            + (later > 0 ? "; \(Figures.plural(later, "comparison")) deferred.\n\n" : ".\n\n")
     }
 
     private static func table(of peers: [JSON]) -> String {
         var table = Table([
             ("with node", .right), ("clients", .left), ("partitions", .right),
-            ("the same", .right), ("under way", .right), ("for at most", .right),
-            ("differed", .right), ("was sent", .left),
+            ("verified", .right), ("in progress", .right), ("oldest", .right),
+            ("differed", .right), ("sent", .left),
         ])
         for peer in peers {
             table.append([
@@ -163,21 +163,22 @@ private enum RepairText {
     private static func tombstones(_ report: JSON?) -> String {
         let count = report?["count"]?.integer ?? 0
         guard count > 0 else { return "" }
-        var out = "\nTraces of \(Figures.plural(count, "deleted key")) go when all have them\n"
+        var out =
+            "\nTombstones of \(Figures.plural(count, "deleted key")) are waiting to be purged\n"
         for held in report?["held_back"]?.elements ?? [] {
             let reason =
                 switch held["by"]?.string ?? "" {
-                case "unreachable": "it cannot be reached"
-                case "unanswered": "it has not answered, or was busy"
-                case "differs": "it was not found to hold the same since"
-                case "hints": "it keeps hints that may be older"
-                case "missing": "it does not have them yet"
+                case "unreachable": "the node is unreachable"
+                case "unanswered": "the node did not respond, or was busy"
+                case "differs": "its replica has not been verified since the deletes"
+                case "hints": "it holds hints that may predate the deletes"
+                case "missing": "it does not have the tombstones yet"
                 case "unverified": "its data has not been verified against the other replicas"
                 case "clock": "its clock is off, or its timestamps are ahead, as after FLUSHALL"
                 case let name: name
                 }
             out +=
-                "  \(Figures.plural(held["partitions"]?.integer ?? 0, "partition")) held back by "
+                "  \(Figures.plural(held["partitions"]?.integer ?? 0, "partition")) blocked by "
                 + "node \(held["node"]?.integer ?? 0): \(reason)\n"
         }
         return out
@@ -185,23 +186,23 @@ private enum RepairText {
 
     private static func reason(_ name: String) -> String {
         switch name {
-        case "unreachable": "it cannot be reached"
-        case "release": "its release does not compare"
-        case "past": "this node's directory was put back: all replicas have to be there first"
-        case "hints": "hints wait for it, and go first"
-        case "counting": "this node still counts what it stores"
-        case "unanswered": "it has not answered, or was busy"
-        case "differs": "they differ"
-        case "paused": "they are on their way, and wait for 'martletctl resume'"
-        case "due": "they are compared soon"
+        case "unreachable": "the node is unreachable"
+        case "release": "the node's release does not support anti-entropy"
+        case "past": "this node's directory was restored: all replicas must be reachable first"
+        case "hints": "pending hints must be delivered first"
+        case "counting": "this node is still building its Merkle trees"
+        case "unanswered": "the node did not respond, or was busy"
+        case "differs": "the replicas differ"
+        case "paused": "their transfer is paused until 'martletctl resume'"
+        case "due": "a comparison is scheduled"
         default: name
         }
     }
 
     private static func table(ofPartitions pairs: [JSON]) -> String {
         var table = Table([
-            ("partition", .right), ("with node", .right), ("the same", .left),
-            ("differed", .right), ("was sent", .left), ("held back", .left),
+            ("partition", .right), ("with node", .right), ("last verified", .left),
+            ("differed", .right), ("sent", .left), ("blocked by", .left),
         ])
         // Those that were not found to be the same for longest come first.
         let sorted = pairs.enumerated().sorted { one, other in

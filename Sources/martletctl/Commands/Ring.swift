@@ -30,7 +30,7 @@ private enum RingText {
             + "epoch \(ring["epoch"]?.integer ?? 0)\n"
         out +=
             violations == 0
-            ? "All replicas are in as many zones as can be.\n"
+            ? "All partitions span as many zones as possible.\n"
             : "\(Figures.plural(violations, "partition")) with replicas in too few zones.\n"
         out += "\n" + nodes(ring["nodes"]?.elements ?? [])
         if withTable { out += "\n" + table(ring["table"]?.elements ?? []) }
@@ -40,7 +40,7 @@ private enum RingText {
     private static func nodes(_ nodes: [JSON]) -> String {
         var table = Table([
             ("node", .right), ("clients", .left), ("zone", .left), ("weight", .right),
-            ("vnodes", .right), ("asked", .right), ("first", .right), ("asked", .right),
+            ("vnodes", .right), ("target", .right), ("first", .right), ("target", .right),
         ])
         for node in nodes {
             table.append([

@@ -37,7 +37,7 @@ extension Command {
             run: { invocation throws(Failure) in
                 let word = try invocation.changeWords(1)[0]
                 guard let number = Int(word) else {
-                    throw .usage("\(argument) is a number, not '\(word)'")
+                    throw .usage("\(argument) must be a number, not '\(word)'")
                 }
                 let body = JSON.object([JSON.Member(field, .integer(number))])
                 return try invocation.change("/v1/" + name, body: body, query: [name: word])

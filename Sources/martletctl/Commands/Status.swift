@@ -47,7 +47,7 @@ private enum StatusText {
     }
 
     private static func keyspaces(_ count: Int) -> String {
-        count > 0 ? ", but for \(Figures.plural(count, "keyspace"))" : ""
+        count > 0 ? ", overridden in \(Figures.plural(count, "keyspace"))" : ""
     }
 
     /// Who decides about members.
@@ -57,12 +57,12 @@ private enum StatusText {
         let heard = consensus["voters_heard"]?.integer ?? 0
         let leader = consensus["leader"]?.integer
         let state =
-            leader.map { "node \($0) leads" }
+            leader.map { "leader: node \($0)" }
             ?? "no leader, \(heard) of \(voters.count) voters can be reached: "
-            + "the members cannot change now"
+            + "the topology cannot change"
         let learners = consensus["learners"]?.elements ?? []
-        return "Members are decided by " + list(voters) + " (term \(term), \(state))"
-            + (learners.isEmpty ? "" : "; " + list(learners) + " only follow") + "\n"
+        return "Raft voters: " + list(voters) + " (term \(term), \(state))"
+            + (learners.isEmpty ? "" : "; " + list(learners) + " not voting") + "\n"
     }
 
     /// Who gets partitions, and who gives up all that it has.
@@ -75,12 +75,12 @@ private enum StatusText {
             let node = member["number"]?.integer ?? 0
             let vnodes = member["vnodes"]?.integer ?? 0
             let wanted = member["vnodes_wanted"]?.integer ?? 0
-            if member["leaving"]?.bool ?? false { return "node \(node) leaves, and has \(vnodes)" }
+            if member["leaving"]?.bool ?? false { return "node \(node) leaving, \(vnodes) left" }
             return vnodes < wanted ? "node \(node) has \(vnodes) of \(wanted)" : nil
         }
         let shown = parts.prefix(movesShownMax).joined(separator: "; ")
         let rest = parts.count > movesShownMax ? "; …" : ""
-        return parts.isEmpty ? "Partitions move\n" : "Partitions move: \(shown)\(rest)\n"
+        return parts.isEmpty ? "Rebalancing\n" : "Rebalancing: \(shown)\(rest)\n"
     }
 
     private static func list(_ nodes: [JSON]) -> String {
@@ -92,7 +92,7 @@ private enum StatusText {
         let isReady = node["ready"]?.bool ?? false
         let state =
             isReady
-            ? "serves" : "does not serve: " + Table.printable(node["unreadiness"]?.string ?? "")
+            ? "is ready" : "is not ready: " + Table.printable(node["unreadiness"]?.string ?? "")
         let name = node["number"]?.integer.map { "Node \($0)" } ?? "The node"
         let up = Figures.span(seconds: node["uptime_seconds"]?.integer ?? 0)
         let facts = [
@@ -110,7 +110,7 @@ private enum StatusText {
     private static func diskLine(_ state: String?) -> String {
         switch state {
         case "low": "The disk is nearly full: new values are refused.\n"
-        case "exhausted": "The disk is full: nothing is written until there is room.\n"
+        case "exhausted": "The disk is full: writes are refused until space is freed.\n"
         default: ""
         }
     }
@@ -127,7 +127,7 @@ private enum StatusText {
                 "Overloaded: new commands are refused on "
                 + "\(behind.count) of \(Figures.plural(shards.count, "shard")).\n"
         }
-        for node in lagging { lines += "Node \(node) leaves requests unanswered.\n" }
+        for node in lagging { lines += "Node \(node) is not responding to requests in time.\n" }
         return lines
     }
 
@@ -157,12 +157,12 @@ private enum StatusText {
         let liveness = member["liveness"]?.string
         if liveness == "lost" { return "lost" }
         let isReachable = member["reachable"]?.bool ?? false
-        let state = isReachable ? liveness == "suspect" ? "suspected" : "reachable" : "away"
+        let state = isReachable ? liveness == "suspect" ? "suspected" : "reachable" : "unreachable"
         if member["joining"]?.bool ?? false {
             let part =
                 (member["vnodes"]?.number ?? 0) / max(1, member["vnodes_wanted"]?.number ?? 0)
             return "\(state), joining, \(Figures.decimal(min(part, 1) * 100, digits: 0)) %"
         }
-        return state + (member["leaving"]?.bool ?? false ? ", leaves" : "")
+        return state + (member["leaving"]?.bool ?? false ? ", leaving" : "")
     }
 }

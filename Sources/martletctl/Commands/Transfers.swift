@@ -10,10 +10,10 @@ extension Command {
             replicates) and how many it has yet to receive and release. Then lists the partitions
             being moved and what each waits for; the others are queued. The stages are
 
-              copied        the new replica receives the data in bulk
+              streaming     the new replica receives the data in bulk
               announced     all members learn of the move; writes go to both replicas
-              filled        the new replica catches up by anti-entropy with all others
-              handed over   reads go to the new replica; then the old one drops its copy
+              catching up   the new replica catches up by anti-entropy with all others
+              switching     reads go to the new replica; then the old one drops its copy
               withdrawn     instead of that, if the plan changed: the new one drops its copy
               dropping      a node that gives up only some keyspaces deletes their keys
 
@@ -63,7 +63,7 @@ extension Command {
         run: { invocation throws(Failure) in
             let words = try invocation.changeWords(2)
             guard let weight = Int(words[1]) else {
-                throw .usage("a weight is a number, not '\(words[1])'")
+                throw .usage("the weight must be a number, not '\(words[1])'")
             }
             let body: JSON = ["node": .string(words[0]), "weight": .integer(weight)]
             return try invocation.change(
@@ -105,7 +105,7 @@ extension Command {
 }
 
 enum TransferText {
-    private static let stillness = "Nothing moves: all members hold what they are to hold.\n"
+    private static let stillness = "No transfers: all partitions are on their target nodes.\n"
 
     /// Whether there is nothing more to wait for.
     static func isLast(_ output: String) -> Bool {
@@ -128,10 +128,10 @@ enum TransferText {
         let partitions = report["under_way"]?.elements ?? []
         let head =
             report["plan"].flatMap(PlanText.describe)
-            ?? "Partitions move: \(Figures.plural(left, "vnode")) left to copy\n"
+            ?? "Rebalancing: \(Figures.plural(left, "vnode")) left to copy\n"
         return head + describeWaits(report) + "\n"
             + table(ofNodes: report["nodes"]?.elements ?? [])
-            + (partitions.isEmpty ? "" : "\nUnder way:\n" + table(ofPartitions: partitions))
+            + (partitions.isEmpty ? "" : "\nActive transfers:\n" + table(ofPartitions: partitions))
     }
 
     /// What a change is waiting for, and what ends each wait.
@@ -146,8 +146,8 @@ enum TransferText {
 
     private static func table(ofNodes nodes: [JSON]) -> String {
         var table = Table([
-            ("node", .right), ("clients", .left), ("vnodes", .right), ("to be", .right),
-            ("to get", .right), ("to give", .right), ("", .left),
+            ("node", .right), ("clients", .left), ("vnodes", .right), ("target", .right),
+            ("incoming", .right), ("outgoing", .right), ("", .left),
         ])
         for node in nodes {
             let isLeaving = node["leaving"]?.bool ?? false
@@ -160,7 +160,7 @@ enum TransferText {
                 "\(node["vnodes_to_get"]?.integer ?? 0)",
                 "\(node["vnodes_to_give"]?.integer ?? 0)",
                 isLeaving
-                    ? "leaves" + (isAway ? ", and cannot be reached: start or remove it" : "") : "",
+                    ? "leaving" + (isAway ? ", but unreachable: start or remove it" : "") : "",
             ])
         }
         return table.text
@@ -169,7 +169,7 @@ enum TransferText {
     private static func table(ofPartitions partitions: [JSON]) -> String {
         var table = Table([
             ("from", .right), ("to", .right), ("partitions", .right), ("stage", .left),
-            ("held back", .left),
+            ("blocked by", .left),
         ])
         let ways = Dictionary(grouping: partitions) { Way($0) }
         for (way, partitions) in ways.sorted(by: { $0.key < $1.key }) {
@@ -184,9 +184,9 @@ enum TransferText {
 
     private static func stage(_ name: String) -> String {
         switch name {
-        case "seeding": "copied"
-        case "filling": "filled"
-        case "serving": "handed over"
+        case "seeding": "streaming"
+        case "filling": "catching up"
+        case "serving": "switching"
         default: name
         }
     }

@@ -87,7 +87,7 @@ struct Autoscaler {
         let decision = policy.decide(reading)
         switch decision {
         case .wait(let reason, let isFinal):
-            wait("waits: " + reason, .wait, reading)
+            wait("waiting: " + reason, .wait, reading)
             return isFinal && leavers.isEmpty
         case .add(let reason): add(reason, reading)
         case .remove(let node, let reason): remove(node, reason, reading)
@@ -140,7 +140,7 @@ struct Autoscaler {
     // MARK: Changes
 
     private mutating func add(_ reason: String, _ reading: ClusterReading) {
-        let verb = plan.isDry ? "would add" : "adds"
+        let verb = plan.isDry ? "would add" : "adding"
         let report = ScalingReport(
             kind: .add, text: "\(verb) a node: \(reason)", reading: reading)
         let peers = reading.members.map(\.peerAddress)
@@ -151,9 +151,9 @@ struct Autoscaler {
     }
 
     private mutating func remove(_ node: Int, _ reason: String, _ reading: ClusterReading) {
-        let verb = plan.isDry ? "would have" : "has"
+        let verb = plan.isDry ? "would decommission" : "decommissioning"
         let report = ScalingReport(
-            kind: .remove, text: "\(verb) node \(node) leave: \(reason)", node: node,
+            kind: .remove, text: "\(verb) node \(node): \(reason)", node: node,
             reading: reading)
         let isDone = carryOut(report) { () throws(Failure) in
             try observer.send("/v1/leave", ["nodes": [.integer(node)]])
@@ -168,10 +168,10 @@ struct Autoscaler {
         _ node: Int, _ weight: Int, _ reason: String, _ reading: ClusterReading
     ) {
         let before = reading.members.first { $0.number == node }?.weight ?? 0
-        let verb = plan.isDry ? "would give" : "gives"
+        let verb = plan.isDry ? "would set" : "setting"
         let report = ScalingReport(
             kind: .weigh,
-            text: "\(verb) node \(node) the weight \(weight) instead of \(before): \(reason)",
+            text: "\(verb) the weight of node \(node) to \(weight) (was \(before)): \(reason)",
             node: node, weight: weight, reading: reading)
         _ = carryOut(report) { () throws(Failure) in
             try observer.send("/v1/weigh", ["node": .integer(node), "weight": .integer(weight)])
@@ -207,7 +207,7 @@ struct Autoscaler {
                 leaver.attempts > 1 ? ", attempt \(leaver.attempts) of \(Self.attemptsMax)" : ""
             let report = ScalingReport(
                 kind: .retire,
-                text: "node \(leaver.number) has gone, and is cleaned up after" + attempt,
+                text: "node \(leaver.number) has left, running cleanup" + attempt,
                 node: leaver.number, reading: reading)
             let isDone = carryOut(report) { () throws(Failure) in
                 try provider.run(["remove", leaver.peerAddress, leaver.id])

@@ -69,7 +69,7 @@ struct ClusterObserver {
     /// From a member that knows a leader, if there is one: who is cut off knows old things.
     private mutating func status() throws(Failure) -> JSON {
         var found: (address: SocketAddress, status: JSON)?
-        var failure = Failure.failed("no member answers")
+        var failure = Failure.failed("no member responds")
         for address in addresses {
             do throws(Failure) {
                 let status = try AdminClient.parse(client(address).get("/v1/status"))

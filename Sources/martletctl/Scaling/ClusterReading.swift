@@ -33,9 +33,9 @@ struct ClusterReading: Sendable {
 
         var text: String {
             switch self {
-            case .moving: "partitions move"
-            case .leaderless: "the members have no leader"
-            case .disagreement: "the members do not yet know the same topology"
+            case .moving: "rebalancing is in progress"
+            case .leaderless: "the cluster has no leader"
+            case .disagreement: "the members do not agree on the topology yet"
             case .away(let nodes):
                 "node\(nodes.count == 1 ? "" : "s") "
                     + nodes.map(String.init).joined(separator: ", ") + " cannot be reached"

@@ -28,12 +28,12 @@ struct NodeProvider {
                 _ = waitpid(process, nil, 0)
             }
             let limit = Figures.span(seconds: Int(patienceSeconds))
-            throw .failed("\(name) was ended, since it took longer than \(limit)")
+            throw .failed("\(name) was killed: it timed out after \(limit)")
         }
         // As wait(2) has it: the signal that has ended it, and what it has ended with.
         let (signal, code) = (status & 0x7F, (status >> 8) & 0xFF)
-        guard signal == 0 else { throw .failed("\(name) was ended by signal \(signal)") }
-        guard code == 0 else { throw .failed("\(name) has failed with status \(code)") }
+        guard signal == 0 else { throw .failed("\(name) was killed by signal \(signal)") }
+        guard code == 0 else { throw .failed("\(name) failed with status \(code)") }
     }
 
     /// In a process group of its own: nodes that it starts live on when this is interrupted, and

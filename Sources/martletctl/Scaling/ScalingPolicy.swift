@@ -93,37 +93,37 @@ struct ScalingPolicy {
     private func change(_ reading: ClusterReading, _ excess: String?) -> Decision {
         let count = reading.members.count
         if count < rules.nodes.lowerBound {
-            return add("there are to be \(rules.nodes.lowerBound) at least", "", reading)
+            return add("below the minimum of \(rules.nodes.lowerBound) nodes", "", reading)
         }
         if let excess {
             guard passed >= Self.passedMin else {
                 return .wait(
-                    "\(excess), in \(passed) of \(Self.passedMin) readings", isFinal: false)
+                    "\(excess), in \(passed) of \(Self.passedMin) samples", isFinal: false)
             }
-            return add(excess, ", in \(passed) readings", reading)
+            return add(excess, ", in \(passed) samples", reading)
         }
         if calm > 0, let leaver = reading.leaver {
             guard calm >= Self.calmMin else {
                 let reason = "node \(leaver.number) may not be needed: "
-                return .wait(reason + "\(calm) of \(Self.calmMin) readings say so", isFinal: false)
+                return .wait(reason + "\(calm) of \(Self.calmMin) samples", isFinal: false)
             }
             return .remove(
                 node: leaver.number,
-                because: "all would stay well below its threshold without it, in \(calm) readings")
+                because: "load would stay well below all thresholds without it, in \(calm) samples")
         }
         if let change = balance.change(in: reading) {
             return .weigh(node: change.node, weight: change.weight, because: change.reason)
         }
         if let run = balance.unfinishedRun {
             return .wait(
-                "weights may not fit: \(run) of \(WeightBalance.readingsMin) readings say so",
+                "weights may need adjusting: \(run) of \(WeightBalance.readingsMin) samples",
                 isFinal: false)
         }
         let unknown = measures.filter { reading.figures[$0] == nil }.map(\.rawValue)
         guard unknown.isEmpty else {
-            return .wait("not known: \(unknown.joined(separator: ", "))", isFinal: true)
+            return .wait("metrics unavailable: \(unknown.joined(separator: ", "))", isFinal: true)
         }
-        return .wait("nothing has to change", isFinal: true)
+        return .wait("no change needed", isFinal: true)
     }
 
     private func add(
@@ -131,9 +131,9 @@ struct ScalingPolicy {
     ) -> Decision {
         guard reading.members.count + missing < rules.nodes.upperBound else {
             let strays =
-                missing > 0 ? ", with \(missing) that did not join since this program began" : ""
+                missing > 0 ? ", counting \(missing) started by this run that never joined" : ""
             return .wait(
-                "\(reason), but there may be \(rules.nodes.upperBound) at most\(strays)",
+                "\(reason), but the node limit is \(rules.nodes.upperBound)\(strays)",
                 isFinal: true)
         }
         return .add(because: reason + duration)
@@ -148,7 +148,7 @@ struct ScalingPolicy {
             guard let threshold = rules.thresholds[measure], let figure = reading.figures[measure],
                 figure > threshold
             else { continue }
-            return "\(measure.rawValue) past \(measure.text(threshold))"
+            return "\(measure.rawValue) above \(measure.text(threshold))"
         }
         return nil
     }
@@ -189,12 +189,12 @@ struct ScalingPolicy {
     private mutating func missingNode(at seconds: Double) -> Decision? {
         guard missing > 0, !isMissingTold else { return nil }
         guard seconds - providedSeconds >= rules.patienceSeconds else {
-            return .wait("the node that was provided has yet to join", isFinal: false)
+            return .wait("the new node has not joined yet", isFinal: false)
         }
         isMissingTold = true
         let patience = Figures.span(seconds: Int(rules.patienceSeconds))
         return .wait(
-            "the node that was provided has not joined within \(patience): see its log",
+            "the new node has not joined within \(patience): see its log",
             isFinal: true)
     }
 }

@@ -58,8 +58,8 @@ struct WeightBalance {
             let reason =
                 isOfDisk
                 ? "its disk is \(part) % as full as the others'"
-                : "its processors are \(part) % as busy as the others'"
-            return (member.number, weight, "\(reason), in \(Self.readingsMin) readings")
+                : "its CPUs are \(part) % as busy as the others'"
+            return (member.number, weight, "\(reason), in \(Self.readingsMin) samples")
         }
         return nil
     }
