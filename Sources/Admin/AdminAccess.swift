@@ -48,12 +48,12 @@ struct AdminAccess {
         let credentials = header.flatMap(Self.credentials)
         let claimed = credentials.flatMap { directory[$0.name] } ?? directory.defaultUser
         if claimed.isOpen {
-            let reason = "this host name is not known here: use an address, or set a 'password'"
+            let reason = "unknown host name: use an IP address, or set a 'password'"
             return hasTrustedHost(request) ? .admitted(claimed) : .refused(.error(403, reason))
         }
         // Asking without a password is how every browser begins; only a wrong one is slowed.
         guard let header else {
-            return .refused(Self.challenge("the password of this cluster is needed"))
+            return .refused(Self.challenge("the cluster's password is required"))
         }
         let nowNs = SystemClock.monotonicNs()
         var response =
@@ -62,7 +62,7 @@ struct AdminAccess {
         let pause = logins.pauseSeconds(for: request.client, nowNs: nowNs)
         if let pause {
             response = .error(
-                429, "too many wrong passwords came from this address: try again in \(pause) s")
+                429, "too many wrong passwords from this address: try again in \(pause) s")
             response.headers.append((name: "Retry-After", value: "\(pause)"))
         } else {
             if let digest = credentials.map({ Cryptography.sha256($0.password) }),
@@ -101,7 +101,7 @@ struct AdminAccess {
             origin != (request.isEncrypted ? "https://" : "http://")
                 + (request.header("host") ?? "")
         {
-            return .error(403, "a page of another origin may not change anything")
+            return .error(403, "cross-origin requests may not make changes")
         }
         return nil
     }

@@ -11,7 +11,7 @@ extension AdminRouter {
         default:
             let order = try BackupOrder(request.body)
             let report = try backend.beginBackup(order)
-            log.info("backups are written or read", ["folder": .text(report.folder)])
+            log.info("backup operation started", ["folder": .text(report.folder)])
             return .json(report.json)
         }
     }

@@ -10,7 +10,7 @@ extension AdminRouter {
     ) throws(AdminError) -> HTTPResponse {
         guard method != "GET" else { return .json(try backend.keyspaces().json) }
         guard let prefix = request.parameter("prefix") else {
-            throw .refused("say which keyspace: /v1/keyspaces?prefix=…")
+            throw .refused("missing parameter 'prefix': use /v1/keyspaces?prefix=…")
         }
         let prefixText = LogValue.text(String(decoding: prefix, as: UTF8.self))
         if method == "DELETE" {
@@ -23,7 +23,8 @@ extension AdminRouter {
         log.info("keyspace set", ["prefix": prefixText, "quorums": .describing(quorums)])
         if let n {
             let text = n.number.map(String.init) ?? "DEFAULT"
-            log.info("keyspace gets another n", ["prefix": prefixText, "n": .text(text)])
+            log.info(
+                "keyspace replication factor changed", ["prefix": prefixText, "n": .text(text)])
         }
         return .json(report.json)
     }
@@ -34,10 +35,10 @@ extension AdminRouter {
         do throws(JSON.ParsingError) {
             members = try JSON(parsing: body).members
         } catch {
-            throw .refused("the body is no JSON: \(error)")
+            throw .refused("the body is not valid JSON: \(error)")
         }
         guard !members.isEmpty else {
-            throw .refused("say what to set: n, r, w, pr, pw or dw")
+            throw .refused("the body must set at least one of n, r, w, pr, pw or dw")
         }
         var quorums = Quorums()
         var n: Keyspace.Replicas?
@@ -48,7 +49,7 @@ extension AdminRouter {
                 continue
             }
             guard let name = Quorums.Name.allCases.first(where: { $0.text == member.name }) else {
-                throw .refused("a keyspace has n, r, w, pr, pw and dw, but no '\(member.name)'")
+                throw .refused("unknown field '\(member.name)': use n, r, w, pr, pw or dw")
             }
             guard let quorum = Quorum(Array(text.utf8)) else {
                 throw .refused("'\(member.name)': \(Quorum.expectation)")
@@ -62,7 +63,7 @@ extension AdminRouter {
         if text.uppercased() == "DEFAULT" { return .default }
         let range = Topology.replicasRange
         guard let n = Int(text), range.contains(n) else {
-            throw .refused("'n' is \(range.lowerBound) to \(range.upperBound), or DEFAULT")
+            throw .refused("'n' must be \(range.lowerBound) to \(range.upperBound), or DEFAULT")
         }
         return .number(n)
     }

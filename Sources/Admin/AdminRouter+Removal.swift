@@ -21,7 +21,7 @@ extension AdminRouter {
         }
         let report = try backend.remove(removal, try nodes(in: request.body))
         log.warn(
-            removal == .forget ? "members forgotten" : "the cluster is recovered without members",
+            removal == .forget ? "members forgotten" : "cluster recovered without lost members",
             ["nodes": .text(report.nodes.map { "\($0.number)" }.joined(separator: ","))])
         return .json(report.json)
     }

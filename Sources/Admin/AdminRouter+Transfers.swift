@@ -7,7 +7,7 @@ extension AdminRouter {
     func answerLeave(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
         let nodes = try nodes(in: request.body)
         let report = try backend.leave(nodes)
-        log.info("members are to leave", ["nodes": .text(nodes.joined(separator: ","))])
+        log.info("decommission planned", ["nodes": .text(nodes.joined(separator: ","))])
         return .json(report.json)
     }
 
@@ -19,7 +19,7 @@ extension AdminRouter {
             throw .refused("the body must be {\"node\": …, \"weight\": …}")
         }
         let report = try backend.weigh(node, weight: weight)
-        log.info("member weighed", ["node": .text(node), "weight": .integer(weight)])
+        log.info("member weight changed", ["node": .text(node), "weight": .integer(weight)])
         return .json(report.json)
     }
 
@@ -29,7 +29,7 @@ extension AdminRouter {
             throw .refused("the body must be {\"node\": …, \"zone\": …}")
         }
         let report = try backend.rezone(node, zone: zone)
-        log.info("member put into another zone", ["node": .text(node), "zone": .text(zone)])
+        log.info("member zone changed", ["node": .text(node), "zone": .text(zone)])
         return .json(report.json)
     }
 
@@ -46,14 +46,14 @@ extension AdminRouter {
     func answerPartitions(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
         let partitions = try number("partitions", in: request.body)
         let report = try backend.split(into: partitions)
-        log.info("an admin has split partitions", ["partitions": .integer(partitions)])
+        log.info("partitions split", ["partitions": .integer(partitions)])
         return .json(report.json)
     }
 
     func answerReplicas(_ request: HTTPRequest) throws(AdminError) -> HTTPResponse {
         let n = try number("n", in: request.body)
         let report = try backend.replicate(n)
-        log.info("an admin has set the number of replicas", ["n": .integer(n)])
+        log.info("replication factor changed", ["n": .integer(n)])
         return .json(report.json)
     }
 
@@ -63,10 +63,10 @@ extension AdminRouter {
         var plan: UInt64?
         if !request.body.isEmpty, let named = try json(in: request.body)["plan"] {
             plan = UInt64(word(named))
-            guard plan != nil else { throw .refused("a plan is named by its number") }
+            guard plan != nil else { throw .refused("'plan' must be a number") }
         }
         let report = try backend.steer(order, plan: plan)
-        log.info("an admin has given an order to the plan", ["order": .text("\(order)")])
+        log.info("plan command accepted", ["order": .text("\(order)")])
         return .json(report.json)
     }
 
@@ -91,7 +91,7 @@ extension AdminRouter {
         do throws(JSON.ParsingError) {
             return try JSON(parsing: body)
         } catch {
-            throw .refused("the body is no JSON: \(error)")
+            throw .refused("the body is not valid JSON: \(error)")
         }
     }
 }

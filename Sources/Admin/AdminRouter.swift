@@ -116,11 +116,11 @@ public struct AdminRouter: Sendable {
         let method = request.method == "HEAD" ? "GET" : request.method
         if method == "GET", let file = AdminPage.file(at: request.path) { return file }
         guard let route = Self.routes.first(where: { $0.path == request.path }) else {
-            return .error(404, "there is nothing at '\(request.path)' (see /v1)")
+            return .error(404, "no such route: '\(request.path)' (see /v1)")
         }
         guard route.methods.contains(method) else {
             let allowed = route.methods.joined(separator: ", ")
-            var response = HTTPResponse.error(405, "'\(request.path)' takes \(allowed)")
+            var response = HTTPResponse.error(405, "'\(request.path)' accepts only \(allowed)")
             response.headers.append((name: "Allow", value: allowed))
             return response
         }
@@ -180,7 +180,7 @@ public struct AdminRouter: Sendable {
         case "/v1/upgrade/finalize": return .json(try backend.finalizeUpgrade().json)
         case "/v1/explain":
             guard let key = request.parameter("key") else {
-                return .error(400, "say which key: /v1/explain?key=…")
+                return .error(400, "missing parameter 'key': use /v1/explain?key=…")
             }
             return .json(try backend.explain(key: key).json)
         case "/v1/metrics":
@@ -211,7 +211,7 @@ public struct AdminRouter: Sendable {
         do throws(JSON.ParsingError) {
             body = try JSON(parsing: request.body)
         } catch {
-            return .error(400, "the body is no JSON: \(error)")
+            return .error(400, "the body is not valid JSON: \(error)")
         }
         let value: String? =
             switch body["value"] {

@@ -40,12 +40,12 @@ public struct BackupOrder: Sendable, Equatable {
             throw .refused("the body must have \"directory\", a path")
         }
         guard directory.hasPrefix("/") else {
-            throw .refused("'\(directory)' is no absolute path")
+            throw .refused("'\(directory)' is not an absolute path")
         }
-        guard !directory.utf8.contains(0) else { throw .refused("a path has no zero bytes") }
+        guard !directory.utf8.contains(0) else { throw .refused("the path contains a NUL") }
         let name = json["name"]?.string
         if let name, !Self.isValid(name) {
-            throw .refused("a backup's name has 1 to 64 letters, digits, dots, '-' and '_'")
+            throw .refused("a backup name must be 1 to 64 letters, digits, dots, '-' and '_'")
         }
         self.directory = directory
         let (isCheck, isDrop) = (json["check"]?.bool == true, json["drop"]?.bool == true)
@@ -53,12 +53,12 @@ public struct BackupOrder: Sendable, Equatable {
         node = try Self.number("node", in: json)
         let isChosen = isCheck || isDrop && (name != nil || number != nil)
         guard node == nil && number == nil || isChosen && json["keep"] == nil else {
-            throw .refused("\"node\" and \"number\" go with \"check\" or \"drop\" of one backup")
+            throw .refused("\"node\" and \"number\" require \"check\" or \"drop\" of one backup")
         }
         if let number {
             task = isCheck ? .checkNumber(number) : .dropNumber(number)
         } else if let count = json["keep"]?.integer {
-            guard count > 0 else { throw .refused("\"keep\" is 1 or more") }
+            guard count > 0 else { throw .refused("\"keep\" must be at least 1") }
             task = .keep(count)
         } else if isCheck {
             task = .check(name: name)
@@ -72,7 +72,7 @@ public struct BackupOrder: Sendable, Equatable {
     private static func number(_ field: String, in json: JSON) throws(AdminError) -> Int? {
         guard let value = json[field] else { return nil }
         guard let number = value.integer, number > 0 else {
-            throw .refused("\"\(field)\" is 1 or more")
+            throw .refused("\"\(field)\" must be at least 1")
         }
         return number
     }

@@ -178,7 +178,7 @@ public final class HTTPServer: Sendable {
             guard let announced, Int(announced.value) ?? Int.max > bodyBytesMax else {
                 return .YES
             }
-            return unsafe send(.error(413, "at most \(bodyBytesMax) bytes are taken"), connection)
+            return unsafe send(.error(413, "the body exceeds \(bodyBytesMax) bytes"), connection)
         }
         let count = unsafe size.pointee
         if count > 0 {

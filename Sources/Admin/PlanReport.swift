@@ -40,7 +40,7 @@ public struct PlanReport: Sendable {
         changes = topology.members.flatMap { member in
             Self.changes(of: member, plan).map { "node \(member.number) \($0)" }
         }
-        if let former = plan.formerN { changes.append("n goes from \(former) to \(topology.n)") }
+        if let former = plan.formerN { changes.append("n changes from \(former) to \(topology.n)") }
         changes += plan.formerKeyspaces.map { Self.changes(since: $0, topology) } ?? []
         if goal.replicaCount < topology.nMax {
             changes.append("keys will have \(goal.replicaCount) of their \(topology.nMax) replicas")
@@ -57,7 +57,7 @@ public struct PlanReport: Sendable {
             let before = former.policy(of: prefix)?.n ?? topology.plan?.formerN ?? topology.n
             let after = topology.n(of: prefix)
             let name = String(decoding: prefix, as: UTF8.self)
-            return before == after ? nil : "n of '\(name)' goes from \(before) to \(after)"
+            return before == after ? nil : "n of '\(name)' changes from \(before) to \(after)"
         }
     }
 
@@ -68,10 +68,10 @@ public struct PlanReport: Sendable {
         }
         var changes: [String] = []
         if before.weight != member.weight {
-            changes.append("goes from weight \(before.weight) to \(member.weight)")
+            changes.append("changes weight from \(before.weight) to \(member.weight)")
         }
         if before.zone != member.zone {
-            changes.append("goes from zone '\(before.zone)' to '\(member.zone)'")
+            changes.append("moves from zone '\(before.zone)' to '\(member.zone)'")
         }
         return changes
     }
@@ -79,9 +79,9 @@ public struct PlanReport: Sendable {
     private var obstacle: String? {
         switch plan.state {
         case .running: nil
-        case .paused: "it waits for 'martletctl resume'"
-        case .staged where measures.isManual: "it waits for 'martletctl commit'"
-        case .staged: "it waits a moment for further changes ('rebalance-settle-ms')"
+        case .paused: "waiting for 'martletctl resume'"
+        case .staged where measures.isManual: "waiting for 'martletctl commit'"
+        case .staged: "waiting briefly for further changes ('rebalance-settle-ms')"
         }
     }
 

@@ -27,7 +27,7 @@ public struct RepairOrder: Sendable, Equatable {
         self.init()
         guard !body.isEmpty else { return }
         guard let json = try? JSON(parsing: body), case .object(let members) = json else {
-            throw .refused("the body is no JSON object")
+            throw .refused("the body is not a JSON object")
         }
         for member in members {
             if member.name == "node", let number = member.value.integer {

@@ -98,11 +98,11 @@ extension WaitReport {
     }
 
     private static func orAbort(_ topology: Topology) -> String {
-        topology.plan?.isAborted == false ? "; 'martletctl abort' takes the plan back" : ""
+        topology.plan?.isAborted == false ? "; 'martletctl abort' reverts the plan" : ""
     }
 
     private static let noLeader = WaitReport(
-        reason: .noLeader, node: nil, message: "the members have no leader to advance the plan",
+        reason: .noLeader, node: nil, message: "the cluster has no leader to advance the plan",
         remedy: "start a majority of the voters, or see 'martletctl help recover' if they are lost")
 
     private static func lost(_ member: Member) -> WaitReport {

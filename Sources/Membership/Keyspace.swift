@@ -44,11 +44,11 @@ public struct Keyspace: Hashable, Sendable {
     /// nothing does.
     func defect(n: Int) -> String? {
         guard (1...Self.prefixSizeMax).contains(prefix.count) else {
-            return "a keyspace's prefix has 1 to \(Self.prefixSizeMax) bytes"
+            return "a keyspace prefix must be 1 to \(Self.prefixSizeMax) bytes"
         }
         let range = Topology.replicasRange
         guard self.n.map(range.contains) ?? true else {
-            return "n is \(range.lowerBound) to \(range.upperBound)"
+            return "n must be \(range.lowerBound) to \(range.upperBound)"
         }
         let n = self.n ?? n
         for name in Quorums.Name.allCases {

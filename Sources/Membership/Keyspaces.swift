@@ -76,7 +76,7 @@ public struct Keyspaces: Hashable, Sendable {
     /// The first thing that cannot be, in words; nil when nothing is wrong.
     public func defect(n: Int) -> String? {
         guard count <= Self.countMax else {
-            return "the cluster has \(Self.countMax) keyspaces, the most there can be"
+            return "the cluster has reached the limit of \(Self.countMax) keyspaces"
         }
         return all.lazy.compactMap { $0.defect(n: n) }.first
     }

@@ -66,13 +66,14 @@ public struct MemberDescription: Hashable, Sendable {
             return "the same address is given twice: \(address)"
         }
         guard zone.utf8.count <= Self.zoneSizeMax else {
-            return "a zone has at most \(Self.zoneSizeMax) bytes"
+            return "a zone name must not exceed \(Self.zoneSizeMax) bytes"
         }
         guard zone.utf8.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
-            return "a zone has no control characters"
+            return "a zone name must not contain control characters"
         }
         guard Self.weightRange.contains(weight) else {
-            return "a weight is \(Self.weightRange.lowerBound) to \(Self.weightRange.upperBound)"
+            return
+                "weight must be \(Self.weightRange.lowerBound) to \(Self.weightRange.upperBound)"
         }
         return nil
     }

@@ -61,7 +61,7 @@ public struct MemberTopology: Sendable {
 
         public var description: String {
             switch self {
-            case .foreignCluster(let id): "a topology of another cluster arrived: \(id)"
+            case .foreignCluster(let id): "received the topology of another cluster: \(id)"
             case .sameEpoch(let epoch): "two topologies have the epoch \(epoch)"
             case .otherRing(let epoch): "the partitions of epoch \(epoch) are not this cluster's"
             }

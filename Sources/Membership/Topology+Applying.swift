@@ -45,7 +45,7 @@ extension Topology {
             try checkDescription(next.members[index].description)
         case .replace(let lost, let heir):
             guard lost != heir, members[try indexOfMember(heir)].isStaying else {
-                throw .memberInvalid("only a member that stays can take the place of another one")
+                throw .memberInvalid("the replacement must not be leaving or lost")
             }
             next.lose(members.filter { $0.id == lost }.map(\.number))
             next.removeDeparted { _ in false }

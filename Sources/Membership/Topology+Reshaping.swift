@@ -25,7 +25,7 @@ extension Topology {
     mutating func split(into count: Int) throws(TopologyRefusal) {
         guard Partitioning.isValid(count: count), count >= partitioning.count else {
             throw .shapeInvalid(
-                "partitions can be split and not merged: their number has to be a power of two "
+                "partitions can be split but not merged: their number must be a power of two "
                     + "from \(partitioning.count) to \(Partitioning.countMax)")
         }
         guard count > partitioning.count else { return }
@@ -44,7 +44,7 @@ extension Topology {
     mutating func replicate(_ count: Int) throws(TopologyRefusal) {
         let range = Self.replicasRange
         guard range.contains(count) else {
-            throw .shapeInvalid("n is \(range.lowerBound) to \(range.upperBound)")
+            throw .shapeInvalid("n must be \(range.lowerBound) to \(range.upperBound)")
         }
         try checkMembers(for: count)
         if let defect = keyspaces.defect(n: count) {
@@ -57,7 +57,7 @@ extension Topology {
         if let defect = changed.defect(n: n) { throw .keyspaceInvalid(defect) }
         try checkMembers(for: changed.all.compactMap(\.n).max() ?? n)
         guard Set(changed.prefixes + tiers.stored.prefixes).count <= 2 * Keyspaces.countMax else {
-            throw .keyspaceInvalid("too many keyspaces change their n: wait for the plan to end")
+            throw .keyspaceInvalid("too many keyspaces are changing n: wait for the plan to end")
         }
         keyspaces = changed
     }
@@ -65,8 +65,8 @@ extension Topology {
     private func checkMembers(for replicas: Int) throws(TopologyRefusal) {
         guard replicas > max(nMax, capacities.count) else { return }
         throw .shapeInvalid(
-            "\(replicas) replicas take as many members, and \(capacities.count) are there to "
-                + "stay: let more nodes join first")
+            "\(replicas) replicas need as many members, but the cluster will have "
+                + "only \(capacities.count): add nodes first")
     }
 }
 

@@ -525,7 +525,7 @@ public struct TopologyAuthority: Sendable {
             let reason =
                 "\(Self.list(waiting)) did not answer: a change that moves partitions needs "
                 + "all members"
-                + (proposal.change.forgotten.isEmpty ? "" : ", but for those that it forgets")
+                + (proposal.change.forgotten.isEmpty ? "" : " except those being forgotten")
             // Of nodes that start together, the silent one may have joined a moment ago.
             let isJoin = if case .join = proposal.change { true } else { false }
             refuse(proposal, preparation, reason: reason, isFinal: !isJoin, into: &effects)
@@ -535,8 +535,8 @@ public struct TopologyAuthority: Sendable {
             guard now.monotonicNs >= deadline else { break }
             work = .idle
             let reason =
-                "\(Self.list(waiting)) did not tell whether partitions can be moved there: each "
-                + "member has to run a release that knows how"
+                "\(Self.list(waiting)) did not confirm support for moving partitions: every "
+                + "member must run a release that supports rebalancing"
             effects.append(.refuse(proposal.id, reason: reason))
         case .flushing(let proposal, let deadline):
             let hasWaited = now.monotonicNs >= deadline || behind.allSatisfy(absent.contains)

@@ -122,15 +122,15 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "
                 + "try again"
-        case .lastMemberCannotLeave: "the only member cannot leave: somebody has to hold the data"
-        case .tooManyMembers(let max): "the cluster has \(max) members, the most there can be"
-        case .noPlan: "there is no plan: all members hold what they are to hold"
+        case .lastMemberCannotLeave: "the only member cannot leave: no node would store the data"
+        case .tooManyMembers(let max): "the cluster has reached the limit of \(max) members"
+        case .noPlan: "there is no plan: all partitions are on their target nodes"
         case .planChanged(let from, let to):
-            "the plan is number \(to), not \(from): see what it is now by 'martletctl plan'"
-        case .planStaged: "the plan has not begun: 'martletctl commit' begins it"
-        case .planPaused: "the plan is paused: 'martletctl resume' goes on with it"
+            "the plan is number \(to), not \(from): review it with 'martletctl plan'"
+        case .planStaged: "the plan has not started: run 'martletctl commit'"
+        case .planPaused: "the plan is paused: run 'martletctl resume'"
         case .planAborted: "the plan was aborted"
-        case .numbersUsedUp: "the cluster has given out all its node numbers"
+        case .numbersUsedUp: "the cluster has run out of node numbers"
         }
     }
 }

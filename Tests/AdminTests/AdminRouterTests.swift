@@ -49,7 +49,7 @@ import Testing
     @Test func `what is not there is 404, and a wrong method 405`() throws {
         let missing = ask("GET", "/v1/nothing")
         #expect(missing.status == 404)
-        #expect(try json(missing)["error"]?.string == "there is nothing at '/v1/nothing' (see /v1)")
+        #expect(try json(missing)["error"]?.string == "no such route: '/v1/nothing' (see /v1)")
         for target in ["//", "/v1/", "/v1/status/", "/../etc/passwd", "", "*"] {
             #expect(ask("GET", target).status == 404, "\(target)")
         }
@@ -152,12 +152,12 @@ import Testing
 
     @Test(
         arguments: [
-            ("", "{}", "say which keyspace: /v1/keyspaces?prefix=…"),
-            ("?prefix=a", "{}", "say what to set: n, r, w, pr, pw or dw"),
-            ("?prefix=a", "[1]", "say what to set: n, r, w, pr, pw or dw"),
+            ("", "{}", "missing parameter 'prefix': use /v1/keyspaces?prefix=…"),
+            ("?prefix=a", "{}", "the body must set at least one of n, r, w, pr, pw or dw"),
+            ("?prefix=a", "[1]", "the body must set at least one of n, r, w, pr, pw or dw"),
             ("?prefix=a", "{", nil),
-            ("?prefix=a", #"{"x": 3}"#, "a keyspace has n, r, w, pr, pw and dw, but no 'x'"),
-            ("?prefix=a", #"{"n": 10}"#, "'n' is 1 to 9, or DEFAULT"),
+            ("?prefix=a", #"{"x": 3}"#, "unknown field 'x': use n, r, w, pr, pw or dw"),
+            ("?prefix=a", #"{"n": 10}"#, "'n' must be 1 to 9, or DEFAULT"),
             (
                 "?prefix=a", #"{"r": 17}"#,
                 "'r': a quorum is an integer from 0 to 16, ONE, QUORUM, ALL or DEFAULT"

@@ -54,17 +54,17 @@ import Testing
         arguments: [
             ("{", "the body must have \"directory\", a path"),
             ("{}", "the body must have \"directory\", a path"),
-            (#"{"directory": "b"}"#, "'b' is no absolute path"),
-            (#"{"directory": "/b\u0000k"}"#, "a path has no zero bytes"),
-            (#"{"directory": "/b", "check": true, "node": "../x"}"#, "\"node\" is 1 or more"),
+            (#"{"directory": "b"}"#, "'b' is not an absolute path"),
+            (#"{"directory": "/b\u0000k"}"#, "the path contains a NUL"),
+            (#"{"directory": "/b", "check": true, "node": "../x"}"#, "\"node\" must be at least 1"),
             (
                 #"{"directory": "/b", "name": "x", "node": 2}"#,
-                "\"node\" and \"number\" go with \"check\" or \"drop\" of one backup"
+                "\"node\" and \"number\" require \"check\" or \"drop\" of one backup"
             ),
-            (#"{"directory": "/b", "keep": 0}"#, "\"keep\" is 1 or more"),
+            (#"{"directory": "/b", "keep": 0}"#, "\"keep\" must be at least 1"),
             (
                 #"{"directory": "/b", "name": "../x"}"#,
-                "a backup's name has 1 to 64 letters, digits, dots, '-' and '_'"
+                "a backup name must be 1 to 64 letters, digits, dots, '-' and '_'"
             ),
         ])
     func `what makes no sense is refused`(body: String, reason: String) throws {

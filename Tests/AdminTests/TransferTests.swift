@@ -181,7 +181,7 @@ import Testing
             ("replace", #"{"node": 3}"#, #"the body must be {"node": …, "by": …}"#),
             ("commit", "", nil), ("resume", #"{"plan": 9}"#, nil),
             ("abort", #"{"plan": 8}"#, "no such plan to abort"),
-            ("pause", #"{"plan": -1}"#, "a plan is named by its number"),
+            ("pause", #"{"plan": -1}"#, "'plan' must be a number"),
         ] as [(String, String, String?)])
     func `members are changed, and plans given orders`(
         change: String, body: String, refusal: String?
@@ -194,9 +194,9 @@ import Testing
     }
 
     @Test(arguments: ["leave", "weigh", "forget"])
-    func `a body that is no JSON is refused`(change: String) throws {
+    func `a body that is not valid JSON is refused`(change: String) throws {
         let (status, answer) = try ask("POST", "/v1/" + change, "{")
         #expect(status == 400)
-        #expect(answer["error"]?.string?.hasPrefix("the body is no JSON: ") == true)
+        #expect(answer["error"]?.string?.hasPrefix("the body is not valid JSON: ") == true)
     }
 }

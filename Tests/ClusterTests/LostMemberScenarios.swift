@@ -54,7 +54,7 @@ extension ClusterScenarios.LostMemberScenarios {
         try waitForVoters(2, Array(cluster.nodes[..<2]))
         let again = try cluster[1].martletctl("forget", "3")
         #expect(again.ending == .exited(1))
-        #expect(again.errors.contains("node 3 is no member any more"))
+        #expect(again.errors.contains("node 3 is not a member any more"))
         try expectRefused(lost, saying: "was removed from its cluster")
         let added = try cluster.add()
         try waitForMembers(3, [cluster[0], cluster[1], added])
@@ -81,17 +81,17 @@ extension ClusterScenarios.LostMemberScenarios {
         }
     }
 
-    @Test func `who is up, who asks and who is no member is not forgotten`() throws {
+    @Test func `who is up, who asks and who is not a member is not forgotten`() throws {
         let cluster = try Cluster.voting(3)
         let up = try cluster[0].martletctl("forget", "2")
         #expect(up.ending == .exited(1))
-        #expect(up.errors.contains("can be reached: stop it first"))
+        #expect(up.errors.contains("is reachable: stop it first"))
         let own = try cluster[0].martletctl("forget", "1")
         #expect(own.ending == .exited(1))
-        #expect(own.errors.contains("the one that is asked"))
+        #expect(own.errors.contains("cannot remove itself"))
         let unknown = try cluster[0].martletctl("forget", "9")
         #expect(unknown.ending == .exited(1))
-        #expect(unknown.errors.contains("node 9 is no member"))
+        #expect(unknown.errors.contains("node 9 is not a member"))
         #expect(try cluster[0].martletctl("forget").ending == .exited(2))
         #expect(try cluster[0].info("members") == "3")
     }
@@ -110,7 +110,7 @@ extension ClusterScenarios.LostMemberScenarios {
             for key in keys { #expect(try node.call("GET", key) == .bulk("1")) }
         }
         let transfers = try cluster[0].martletctl("transfers")
-        #expect(transfers.output.hasPrefix("Nothing moves"), "\(transfers)")
+        #expect(transfers.output.hasPrefix("No transfers"), "\(transfers)")
     }
 
     @Test func `what a member held that is forgotten goes to others`() throws {
@@ -181,10 +181,10 @@ extension ClusterScenarios.LostMemberScenarios {
         // Whoever is left out must be named, and whoever is named must be gone.
         let tooFew = try left[0].martletctl("recover", "3", "4")
         #expect(tooFew.ending == .exited(1))
-        #expect(tooFew.errors.contains("a majority of the voters is left without them"))
+        #expect(tooFew.errors.contains("a majority of the voters remains without them"))
         let notLost = try left[0].martletctl("recover", "2", "3", "4", "5")
         #expect(notLost.ending == .exited(1))
-        #expect(notLost.errors.contains("node 2 can be reached"))
+        #expect(notLost.errors.contains("node 2 is reachable"))
         let plan = try left[0].martletctl("recover", "--plan", "3", "4", "5")
         #expect(plan.isSuccess, "\(plan)")
         #expect(plan.output.contains("off"))
@@ -244,12 +244,12 @@ extension ClusterScenarios.LostMemberScenarios {
         cluster[2].kill()
         let run = try cluster[0].martletctl("recover", "3")
         #expect(run.ending == .exited(1))
-        #expect(run.errors.contains("a majority of the voters is left without them (2 of 3)"))
+        #expect(run.errors.contains("a majority of the voters remains without them (2 of 3)"))
         // A survivor that is down is named, or started.
         cluster[1].kill()
         try wait(for: "a refusal that says who is missing") {
             let run = try cluster[0].martletctl("recover", "2")
-            return run.ending == .exited(1) && run.errors.contains("majority of the voters is left")
+            return run.ending == .exited(1) && run.errors.contains("majority of the voters remains")
         }
     }
 }

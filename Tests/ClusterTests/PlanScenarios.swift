@@ -41,7 +41,7 @@ extension ClusterScenarios.PlanScenarios {
         #expect(try late.martletctl("status").output.contains("joining, 0 %"))
         #expect(try cluster[1].martletctl("zone", "2", "b").isSuccess)
         let plan = try cluster[1].martletctl("plan").output
-        for part in ["is staged", "node 4 joins", "to 'b'", "The least possible"] {
+        for part in ["is staged", "node 4 joins", "to 'b'", "Minimum to copy"] {
             #expect(plan.contains(part), "\(plan)")
         }
         #expect(try cluster[0].martletctl("commit", seen).errors.contains("not \(seen)"))
@@ -75,7 +75,7 @@ extension ClusterScenarios.PlanScenarios {
         // Either may go, but not both.
         let leaves = try atOnce((cluster[1], ["leave", "2"]), (cluster[2], ["leave", "3"]))
         #expect(leaves.count(where: \.isSuccess) == 1)
-        #expect(leaves.contains { $0.errors.contains("somebody has to hold the data") })
+        #expect(leaves.contains { $0.errors.contains("store the data") })
         _ = try commonPlan(cluster)
         for node in cluster.nodes {
             let leaving = try node.report("transfers")["nodes"]?.elements.map { $0["leaving"] }
@@ -115,7 +115,7 @@ extension ClusterScenarios.PlanScenarios {
         #expect(try cluster[1].order("pause").contains("is paused"))
         let first = try commonPlan(cluster)
         #expect(try cluster[2].order("weigh", "4", "50").contains("is paused"))
-        #expect(try cluster[0].martletctl("commit").errors.contains("'martletctl resume' goes on"))
+        #expect(try cluster[0].martletctl("commit").errors.contains("run 'martletctl resume'"))
         #expect(try commonPlan(cluster)["number"] != first["number"])
 
         // What was on its way arrives first. 700 answers take seconds, in which megabytes would.

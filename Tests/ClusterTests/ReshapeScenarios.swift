@@ -83,7 +83,7 @@ extension ClusterScenarios.ReshapeScenarios {
 
         cluster[3].kill()
         try wait(for: "who would forget it to be told of the keys with n = 1") {
-            try cluster[0].martletctl("forget", "--plan", "4").output.contains("altogether")
+            try cluster[0].martletctl("forget", "--plan", "4").output.contains("keys are lost")
         }
         try wait(for: "the loss to be noticed") {
             try cluster[0].report("transfers")["nodes"]?.elements.last?["reachable"] == false

@@ -58,10 +58,10 @@ import Testing
 
     @Test(
         arguments: [
-            ([], quorums(), "a keyspace's prefix has 1 to 255 bytes"),
+            ([], quorums(), "a keyspace prefix must be 1 to 255 bytes"),
             (
                 [UInt8](repeating: 1, count: 256), quorums(),
-                "a keyspace's prefix has 1 to 255 bytes"
+                "a keyspace prefix must be 1 to 255 bytes"
             ),
             ([1], quorums(w: .number(4)), "'w' is 4, more than the 3 replicas of 'n'"),
             ([1], quorums(pr: .number(16)), "'pr' is 16, more than the 3 replicas of 'n'"),
@@ -85,7 +85,7 @@ import Testing
             try applied([set("one more", quorums())], to: topology)
         }
         #expect(
-            refusal?.description == "the cluster has 256 keyspaces, the most there can be")
+            refusal?.description == "the cluster has reached the limit of 256 keyspaces")
         let changed = try applied([set("k7", quorums(r: .all))], to: topology)
         #expect(changed.keyspaces.count == 256)
     }

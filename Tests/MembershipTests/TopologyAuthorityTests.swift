@@ -308,8 +308,8 @@ import Testing
         // Asked once more.
         #expect(apply(.ticked, to: &authority, at: 0.5).last == .inquire(node(2)))
         let reason =
-            "node 2 did not tell whether partitions can be moved there: each member has to run "
-            + "a release that knows how"
+            "node 2 did not confirm support for moving partitions: every member must run "
+            + "a release that supports rebalancing"
         #expect(
             apply(.ticked, to: &authority, at: 2).first == .refuse(Self.id, reason: reason))
         #expect(authority.topology.epoch == 3)

@@ -67,8 +67,8 @@ import Testing
         (TopologyChange.split(partitions: 64), "not merged"),
         (.split(partitions: 192), "power of two from 128 to 16384"),
         (.split(partitions: 32_768), "power of two"),
-        (.replicate(n: 0), "n is 1 to 9"),
-        (.replicate(n: 4), "let more nodes join first"),
+        (.replicate(n: 0), "n must be 1 to 9"),
+        (.replicate(n: 4), "add nodes first"),
         (.replicate(n: 2), "change the keyspaces first"),
     ])
     func `what cannot be is refused, with what to do`(change: TopologyChange, words: String) throws

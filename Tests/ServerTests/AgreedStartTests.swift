@@ -83,7 +83,7 @@ extension ProcessTests {
                 }
                 #expect(
                     try refusal(home, ["--join", first.peerAddress]).contains(
-                        "has this node's id, and took part in decisions that are not in this "
+                        "has this node's id, and acknowledged topology changes missing from this "
                             + "data-dir: start it with an empty one"))
             }
         }

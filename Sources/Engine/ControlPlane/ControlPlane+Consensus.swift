@@ -291,8 +291,8 @@ extension ControlPlane {
                     guard waitedNs >= Self.patienceNs else { continue }
                     let reason =
                         node == raft.node
-                        ? "node \(node) leads the members: it is not lost"
-                        : "node \(node) answers: stop it first, only who is lost is forgotten"
+                        ? "node \(node) is the leader: it is not lost"
+                        : "node \(node) is running: stop it first, or decommission it instead"
                     answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
                     continue
                 }
@@ -334,7 +334,7 @@ extension ControlPlane {
     ) {
         if let number = lostVoter(proposal.change) {
             let reason =
-                "node \(number) has this node's id, and took part in decisions that are not in "
+                "node \(number) has this node's id, and acknowledged topology changes missing from "
                 + "this data-dir: start it with an empty one"
             return answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
         }

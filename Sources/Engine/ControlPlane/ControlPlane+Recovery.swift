@@ -49,7 +49,7 @@ extension ControlPlane {
         _ id: ProposalID, without lost: [NodeNumber], now: Now, into effects: inout [Effect]
     ) {
         guard recovery == nil else {
-            return effects.append(.refused(id, reason: "another recovery is under way here"))
+            return effects.append(.refused(id, reason: "this node is already running a recovery"))
         }
         if let reason = obstacleToRecovery(without: lost, now: now) {
             return effects.append(.refused(id, reason: reason))
@@ -71,23 +71,25 @@ extension ControlPlane {
 
     /// What only whoever begins has to look at.
     private func obstacleToRecovery(without lost: [NodeNumber], now: Now) -> String? {
-        guard let topology = member.topology else { return "this node is no member" }
-        guard !lost.contains(raft.node) else { return "this node is not lost: it is asked" }
-        for node in lost where topology.member(node) == nil { return "node \(node) is no member" }
+        guard let topology = member.topology else { return "this node is not a member" }
+        guard !lost.contains(raft.node) else { return "this node is not lost: it is responding" }
+        for node in lost where topology.member(node) == nil {
+            return "node \(node) is not a member"
+        }
         let voters = raft.electorate.voters.filter { !lost.contains($0) && raft.counts($0) }
         guard voters.count < raft.electorate.majority else {
-            return "a majority of the voters is left without them (\(voters.count) of "
-                + "\(raft.electorate.voters.count)): start those, and forget the lost"
+            return "a majority of the voters remains without them (\(voters.count) of "
+                + "\(raft.electorate.voters.count)): start those, and use 'martletctl forget'"
         }
         return obstacleAnywhere(without: lost, now: now)
     }
 
     private func obstacleAnywhere(without lost: [NodeNumber], now: Now) -> String? {
         if raft.hasLeader(now: now) {
-            return "node \(raft.node) knows of a leader: a majority of the voters is there"
+            return "node \(raft.node) knows of a leader: a majority of the voters is running"
         }
         for node in lost where raft.mayBeThere(node, now: now) {
-            return "node \(raft.node) has heard node \(node) a moment ago: it is not lost"
+            return "node \(raft.node) recently heard from node \(node): it is not lost"
         }
         return nil
     }
@@ -118,9 +120,9 @@ extension ControlPlane {
         // Of several that begin at once one goes on: each would found a log of its own.
         if recovery != nil, id != recovery?.id {
             if node < raft.node {
-                endRecovery(refusing: "node \(node) recovers the members already", into: &effects)
+                endRecovery(refusing: "node \(node) is already running a recovery", into: &effects)
             } else {
-                survey.obstacle = "node \(raft.node) recovers the members already"
+                survey.obstacle = "node \(raft.node) is already running a recovery"
             }
         }
         effects.append(.send(node, .surveyed(id, survey)))
@@ -151,8 +153,9 @@ extension ControlPlane {
         guard now.monotonicNs < recovery.deadlineNs else {
             let nodes = recovery.waiting.map(\.description).joined(separator: ", ")
             return endRecovery(
-                refusing: "no answer from node \(nodes): whoever survives must be there, and "
-                    + "whoever does not must be named", into: &effects)
+                refusing:
+                    "no answer from node \(nodes): every surviving member must be running, and "
+                    + "every lost one must be named", into: &effects)
         }
         guard now.monotonicNs >= recovery.resendNs else { return }
         self.recovery?.resendNs = now.monotonicNs + Self.surveyAgainNs

@@ -55,7 +55,7 @@ extension NodeAdmin {
         }
         guard let away, change.needsEveryMember(of: state.topology) else { return }
         throw .refused(
-            "node \(away) cannot be reached, and requests would fail while n goes to or from 2 or "
-                + "1: start it first, or if it is lost, 'martletctl forget \(away)'")
+            "node \(away) cannot be reached, and requests would fail while n changes to or from "
+                + "1 or 2: start it first, or if it is lost, 'martletctl forget \(away)'")
     }
 }

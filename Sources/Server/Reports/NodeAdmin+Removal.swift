@@ -42,7 +42,7 @@ extension NodeAdmin {
         if let reason = answer {
             let isStuck = try consensus()?.leader == nil && removal == .forget
             throw .refused(
-                isStuck ? reason + ". If most are lost for good: martletctl help recover" : reason)
+                isStuck ? reason + ". If a majority is lost, see martletctl help recover" : reason)
         }
         report.isMade = true
         report.epoch = services.reachability.current.topology.epoch
@@ -60,7 +60,7 @@ extension NodeAdmin {
 
     /// Nodes are named by their numbers, or by their ids.
     func members(_ words: [String], _ topology: Topology) throws(AdminError) -> [Member] {
-        guard !words.isEmpty else { throw .refused("say which nodes: by their numbers or ids") }
+        guard !words.isEmpty else { throw .refused("no nodes given: specify their numbers or ids") }
         guard words.count <= TopologyChange.forgottenMax else {
             throw .refused("at most \(TopologyChange.forgottenMax) nodes at once")
         }
@@ -72,7 +72,7 @@ extension NodeAdmin {
             }
             guard let found else {
                 let isGone = number.map { topology.standing(of: $0) == .removed } ?? false
-                throw .refused("node \(word) is no member" + (isGone ? " any more" : ""))
+                throw .refused("node \(word) is not a member" + (isGone ? " any more" : ""))
             }
             if !members.contains(found) { members.append(found) }
         }
@@ -105,22 +105,22 @@ extension NodeAdmin {
         _ consensus: ConsensusStatus?
     ) -> String? {
         if members.contains(where: { $0.number == number }) {
-            return "node \(number) is the one that is asked: a node does not give itself up; stop "
-                + "it and ask another one"
+            return "node \(number) received this request and cannot remove itself: stop "
+                + "it and use another node's admin port"
         }
         let reachable = state.reachable
         for member in members where reachable.contains(member.number) {
-            return "node \(member.number) can be reached: stop it first, only members that are "
-                + "lost are given up"
+            return "node \(member.number) is reachable: stop it first, or decommission it "
+                + "with 'martletctl leave'"
         }
-        guard let consensus else { return "the node is starting, or stopping" }
+        guard let consensus else { return "the node is starting or stopping" }
         let voters = consensus.voters
         let left = voters.filter { voter in !members.contains { $0.number == voter } }
         switch removal {
         case .forget: return quorumLoss(by: [.forget(members.map(\.id))])?.description
         case .recover:
             guard left.count > voters.count / 2 else { return nil }
-            return "a majority of the voters is left without them (\(left.count) of "
+            return "a majority of the voters remains without them (\(left.count) of "
                 + "\(voters.count)): start those, and use 'martletctl forget'"
         }
     }
@@ -136,11 +136,11 @@ extension NodeAdmin {
         let who = (isOne ? "Node " : "Nodes ") + numbers
         let it = isOne ? "it" : "they"
         var texts = [
-            "\(who) \(isOne ? "is" : "are") refused from now on: started again, \(it) "
-                + "\(isOne ? "ends" : "end") as soon as another member is met, and can only join "
-                + "as new nodes, with empty data directories.",
-            "What \(it) alone \(isOne ? "has" : "have") acknowledged is lost: writes at w = 1, and "
-                + "writes whose other replicas are lost, too.",
+            "\(who) \(isOne ? "is" : "are") refused from now on: if restarted, \(it) "
+                + "\(isOne ? "exits" : "exit") on contact with any member. Rejoining requires "
+                + "an empty data directory.",
+            "Writes that only \(it) \(isOne ? "has" : "have") acknowledged are lost: those at "
+                + "w = 1, and those whose other replicas are also lost.",
         ]
         let bare = topology.partitioning.all.count { partition in
             topology.placement.replicas(of: partition).prefix(topology.tiers.counts.least)
@@ -148,31 +148,31 @@ extension NodeAdmin {
         }
         if bare > 0 {
             texts.append(
-                "In \(bare) of \(topology.partitioning.count) partitions there are keys that have no "
-                    + "other replica, by their n: those are lost altogether.")
+                "In \(bare) of \(topology.partitioning.count) partitions, some keys have no "
+                    + "other replica at their replication factor: those keys are lost.")
         }
         let placed = vnodes(of: members, topology)
         let places = topology.partitioning.count * topology.placement.replicaCount
         switch removal {
-        case .forget where placed == 0: texts.append("No partition is replicated there.")
+        case .forget where placed == 0: texts.append("No vnodes need to be reassigned.")
         case .forget:
             texts.append(
-                "\(placed) of \(places) vnodes get other places, and are copied there from the "
-                    + "other replicas: until then \(isOne ? "it stays" : "they stay") listed "
-                    + "as lost. 'martletctl transfers' shows how far that is.")
+                "\(placed) of \(places) vnodes are reassigned and copied from the "
+                    + "remaining replicas: until then \(isOne ? "it stays" : "they stay") listed "
+                    + "as lost. 'martletctl transfers' shows the progress.")
         case .recover:
             texts.append(
-                "What only the lost voters have agreed on is lost: the latest changes of members, "
-                    + "keyspaces and addresses, and flushes.")
+                "Topology changes stored only by the lost voters are lost: the latest changes to "
+                    + "members, keyspaces and addresses, and flushes.")
             texts.append(
-                "They must be off, or cut off from all others, for good: where they meet nobody "
-                    + "else, they are a cluster of their own.")
+                "The lost nodes must stay off or isolated permanently: until they contact a "
+                    + "survivor, they can run as a separate cluster.")
             if placed > 0 {
                 texts.append(
-                    "Nothing is moved: they stay listed for the \(placed) vnodes that they "
-                        + "have, which count as unreachable, until 'martletctl forget' has others "
-                        + "take over; where fewer than r or w replicas are left, requests fail "
-                        + "until then, or until lower quorums are asked for.")
+                    "Nothing is moved: their \(placed) vnodes count as unreachable "
+                        + "until 'martletctl forget' reassigns them. Until then, requests fail "
+                        + "where fewer than r or w replicas are left, "
+                        + "unless they use lower quorums.")
             }
         }
         let voters = consensus?.voters ?? []

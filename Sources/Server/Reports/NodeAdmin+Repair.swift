@@ -45,12 +45,12 @@ extension NodeAdmin {
         case .all: return nil
         case .partitions(let range):
             guard range.lowerBound >= 0, range.upperBound < partitioning.count else {
-                throw .refused("partitions are 0 to \(partitioning.count - 1)")
+                throw .refused("partitions must be 0 to \(partitioning.count - 1)")
             }
             return UInt16(range.lowerBound)...UInt16(range.upperBound)
         case .slots(let range):
             guard range.lowerBound >= 0, range.upperBound < slotCount else {
-                throw .refused("slots are 0 to \(slotCount - 1)")
+                throw .refused("slots must be 0 to \(slotCount - 1)")
             }
             let ends = [range.lowerBound, range.upperBound].map {
                 partitioning.partition(ofSlot: UInt16($0)).rawValue
@@ -58,7 +58,7 @@ extension NodeAdmin {
             return ends[0]...ends[1]
         case .key(let key):
             guard key.count <= KeyRequest.keySizeMax else {
-                throw .refused("a key has at most \(KeyRequest.keySizeMax) bytes")
+                throw .refused("the key exceeds \(KeyRequest.keySizeMax) bytes")
             }
             let partition = partitioning.partition(of: ObjectKey(key).position).rawValue
             return partition...partition

@@ -71,7 +71,7 @@ extension NodeAdmin {
     }
 
     func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport {
-        guard !zone.isEmpty else { throw .refused("a zone needs a name") }
+        guard !zone.isEmpty else { throw .refused("the zone must not be empty") }
         for var member in try stayingMembers([word], services.reachability.current.topology) {
             member.description.zone = zone
             if let defect = member.description.defect { throw .refused(defect) }
@@ -92,7 +92,7 @@ extension NodeAdmin {
         let topology = services.reachability.current.topology
         let leavers = try stayingMembers(words, topology)
         guard topology.members.contains(where: { $0.isStaying && !leavers.contains($0) }) else {
-            throw .refused("not all members can leave: somebody has to hold the data")
+            throw .refused("not all members can leave: one must remain to store the data")
         }
         try checkQuorums(leavers.map { .leave($0.id) })
         var done: [String] = []
@@ -113,7 +113,7 @@ extension NodeAdmin {
     func weigh(_ word: String, weight: Int) throws(AdminError) -> TransferReport {
         let range = MemberDescription.weightRange
         guard range.contains(weight) else {
-            throw .refused("a weight is \(range.lowerBound) to \(range.upperBound)")
+            throw .refused("the weight must be \(range.lowerBound) to \(range.upperBound)")
         }
         for member in try stayingMembers([word], services.reachability.current.topology) {
             try decide(.weigh(member.id, weight: weight))
@@ -141,8 +141,8 @@ extension NodeAdmin {
         for member in named where !member.isStaying {
             throw .refused(
                 member.isLost
-                    ? "node \(member.number) is lost: 'martletctl forget' has others take its place"
-                    : "node \(member.number) leaves already: see 'martletctl transfers'")
+                    ? "node \(member.number) is lost: run 'martletctl forget' to replace it"
+                    : "node \(member.number) is already leaving: see 'martletctl transfers'")
         }
         return named
     }

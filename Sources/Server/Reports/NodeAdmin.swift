@@ -147,7 +147,7 @@ final class NodeAdmin: AdminBackend {
 
     func explain(key: [UInt8]) throws(AdminError) -> KeyReport {
         guard key.count <= KeyRequest.keySizeMax else {
-            throw .refused("a key has at most \(KeyRequest.keySizeMax) bytes")
+            throw .refused("the key exceeds \(KeyRequest.keySizeMax) bytes")
         }
         let key = ObjectKey(key)
         let description = try describe(key)
@@ -218,7 +218,7 @@ extension NodeServices {
     }
 
     static let silent = AdminError.unavailable(
-        "the node's loops do not answer: it is overloaded, or stopping")
+        "the node's event loops are not responding: it is overloaded or stopping")
 
     /// Runs `collect` on every shard's loop and waits for the results, in the order of shards. Not
     /// to be called on a loop.
