@@ -73,7 +73,7 @@ public struct MemberDescription: Hashable, Sendable {
         }
         guard Self.weightRange.contains(weight) else {
             return
-                "the weight must be \(Self.weightRange.lowerBound) to \(Self.weightRange.upperBound)"
+                "weight must be \(Self.weightRange.lowerBound) to \(Self.weightRange.upperBound)"
         }
         return nil
     }

@@ -292,7 +292,7 @@ extension ControlPlane {
                     let reason =
                         node == raft.node
                         ? "node \(node) is the leader: it is not lost"
-                        : "node \(node) is responding: stop it first, only lost members can be forgotten"
+                        : "node \(node) is running: stop it first, or decommission it instead"
                     answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
                     continue
                 }
