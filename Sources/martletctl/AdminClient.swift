@@ -15,13 +15,6 @@ struct AdminClient {
         return client
     }
 
-    /// A client of another node, with the same credentials.
-    func at(_ address: SocketAddress) -> AdminClient {
-        var client = self
-        client.address = address
-        return client
-    }
-
     func get(_ path: String) throws(Failure) -> [UInt8] {
         try send("GET", path, body: nil)
     }
