@@ -74,6 +74,7 @@ import Testing
         for spec in CommandTable.all where spec.subcommands.isEmpty {
             let isOfConnection =
                 spec.categories.contains(.connection) || spec.group == .transactions
+                || spec.id == .monitor
             let isHarmless = ["ping", "echo", "wait"].contains(spec.name)
             let recorder = Recorder([.ok])
             let client = Martlet(carrier: recorder)

@@ -9,7 +9,7 @@ enum CommandShape {
         "dglobal", "discard", "echo", "exec", "flushall", "flushdb", "function", "hello", "info",
         "keys", "lastsave", "latency", "module", "multi", "ping", "pubsub", "quit", "randomkey",
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
-        "slowlog", "time", "unwatch", "wait",
+        "slowlog", "time", "unwatch", "wait", "monitor",
     ]
 
     /// The first key of the command; nil if it has none.
