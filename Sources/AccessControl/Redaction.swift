@@ -10,7 +10,10 @@ public enum Redaction {
 
     /// Whether the arguments of a command may hold a password.
     public static func applies(to command: CommandID) -> Bool {
-        [.auth, .hello, .aclSetUser, .aclDryRun, .configSet].contains(command)
+        [
+            .auth, .hello, .aclSetUser, .aclDryRun, .configSet, .commandGetKeys,
+            .commandGetKeysAndFlags,
+        ].contains(command)
     }
 
     /// Replaces every argument that is not known to be harmless, so that a password is also hidden
@@ -25,6 +28,7 @@ public enum Redaction {
             case .aclSetUser where index == 2: !words[2].starts(with: ">".utf8)
             case .aclSetUser: index < 2 || User.isPublic(rule: words[index])
             case .aclDryRun: index < 4
+            case .commandGetKeys, .commandGetKeysAndFlags: index < 3
             case .configSet where index < 2: true
             case .configSet where index.isMultiple(of: 2): settings(words[index]) != .unknown
             case .configSet: settings(words[index - 1]) == .plain

@@ -55,10 +55,21 @@ public struct User: Sendable {
 
     /// Checks a request. `DCALL` and `DGLOBAL` also need permission for the command that they run.
     public func denial(of arguments: some RequestArguments) -> Denial? {
-        for use in CommandUse.all(in: arguments) {
+        let uses = CommandUse.all(in: arguments)
+        for use in uses {
             if let denial = denial(of: use, in: arguments) { return denial }
         }
-        return nil
+        // `DCALL ONCE` stores the reply, so a user who may write nothing could fill the disks.
+        guard uses.count == 2, uses[0].spec.id == .dynamoCall, !uses[1].spec.flags.contains(.write),
+            stride(from: 1, to: uses[1].start, by: 2).contains(where: {
+                arguments.keyword($0) == "once"
+            })
+        else { return nil }
+        let mayStore = selectors.contains { selector in
+            selector.commands.allows(.set)
+                && selector.keys.patterns.contains { $0.rights.contains(.write) }
+        }
+        return mayStore ? nil : .command(.dynamoCall)
     }
 
     private func denial(of use: CommandUse, in arguments: some RequestArguments) -> Denial? {

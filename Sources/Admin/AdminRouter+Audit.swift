@@ -6,7 +6,11 @@ internal import MartletSettings
 extension AdminRouter {
     /// Writes a request that changes something, and its outcome, to the audit log.
     func record(_ request: HTTPRequest, by user: User, _ response: HTTPResponse) {
-        let query = request.query.map { Array($0.name.utf8) + [UInt8(ascii: "=")] + $0.value }
+        // A setting is changed by the body, but may have been put into the query by mistake.
+        let query = request.query.map {
+            Array($0.name.utf8) + [UInt8(ascii: "=")]
+                + (request.path == "/v1/config" ? Redaction.placeholder : $0.value)
+        }
         audit?.record(
             .httpRequest, user: user.name, client: request.client,
             [

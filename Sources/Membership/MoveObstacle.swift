@@ -2,7 +2,7 @@ public import MartletEssentials
 internal import MartletPlacement
 
 /// Why a member that is up holds a plan back. Only that member or the leader can see it, so they
-/// send it to the others, for reports. No decision depends on it.
+/// send it to the others, which report it and refuse changes that would depend on that member.
 public struct MoveObstacle: Hashable, Sendable {
     /// On the wire. Never renumber or reuse.
     public enum Cause: UInt8, CaseIterable, Sendable {

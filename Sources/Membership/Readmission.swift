@@ -69,8 +69,8 @@ public struct Readmission: Sendable {
         }
         guard let silent else { return .member(candidate) }
         let reason =
-            "\(known), but node \(silent) does not answer either: it may have lost data too, or "
-            + "be this node. Start node \(silent) first if it can be started"
+            "\(known), but node \(silent) does not answer either, or is unverified: it may have "
+            + "lost data too, or be this node. Wait until node \(silent) is ready if it can be"
         return refusal(reason, "\(number)")
     }
 

@@ -139,11 +139,16 @@ public final class ConfigurationStore: Sendable {
         return configuration
     }
 
+    /// Saved in the file, these would bootstrap a second cluster after the loss of a directory, or
+    /// leave a disabled user enabled.
+    private static let forOneStart = ["found", "recover", "restore", "join-as-new", "acl-recovery"]
+
     /// CONFIG REWRITE: makes the file say what the server does. The file is replaced as a whole, so
     /// a crash leaves the old one or the new one.
     ///
     /// Values from the environment are left out unless CONFIG SET has changed them. Secrets from
-    /// the environment or from other files are always left out.
+    /// the environment or from other files are always left out, and so are the settings that are
+    /// meant for one start.
     ///
     /// - Returns: a warning for each change that a restart will undo all the same.
     @discardableResult
@@ -162,7 +167,7 @@ public final class ConfigurationStore: Sendable {
     private func rewrite(
         _ path: String, with configuration: Configuration
     ) throws(ConfigurationError) -> [String] {
-        var skipped: [String] = []
+        var skipped = Self.forOneStart
         var warnings: [String] = []
         for external in externals {
             let texts = try Setting.find(external.name).texts(in: configuration)

@@ -16,6 +16,7 @@ import Testing
         "HELLO 3 AUTH setname hunter2", "ACL SETUSER u on >hunter2", "ACL SETUSER u hunter2",
         "ACL SETUSER >hunter2", "ACL SETUSER u (>hunter2)", "ACL SETUSER u +hunter2",
         "ACL DRYRUN u AUTH hunter2", "CONFIG SET password hunter2", "CONFIG SET r password hunter2",
+        "COMMAND GETKEYS AUTH hunter2",
     ])
     func `passwords are redacted, also where they are misplaced`(request: String) throws {
         let id = try #require(CommandUse(in: ArgumentList(words(request)))).spec.id

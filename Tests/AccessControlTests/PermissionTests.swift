@@ -55,9 +55,8 @@ import Testing
                 }
                 let reads = spec.keys.contains { $0.access.contains(.access) }
                 #expect((writer.denial(of: ArgumentList(request)) != nil) == reads)
-                #expect(
-                    (reader.denial(of: ArgumentList(request)) != nil) == spec.flags.contains(.write)
-                )
+                let stores = spec.flags.contains(.write) || prefix.contains(bytes("ONCE"))
+                #expect((reader.denial(of: ArgumentList(request)) != nil) == stores)
             }
         }
     }

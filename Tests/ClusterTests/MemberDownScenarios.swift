@@ -27,6 +27,17 @@ extension ClusterScenarios.MemberDownScenarios {
         #expect(try ballast.missing(at: cluster[2]) == [])
     }
 
+    @Test func `a member without disk space counts as down for a leave`() throws {
+        let cluster = try Cluster.voting(3)
+        try cluster[0].call("SET", "key", "1")
+        try cluster[2].call("CONFIG", "SET", "disk-floor", "1024gb")
+        try wait(for: "the dry run to show the refusal") {
+            try cluster[0].order("leave", "--plan", "2").contains("node 3 is below its")
+        }
+        #expect(try cluster[0].martletctl("leave", "2").errors.contains("'disk-floor'"))
+        #expect(try !cluster[0].isMoving())
+    }
+
     @Test func `the only copy is not given up unasked, and a new member can be asked for`() throws {
         let cluster = try Cluster(nodes: 3, ["n": "1"])
         try cluster.waitForVoters(3)

@@ -46,10 +46,9 @@ import Testing
         var (replica, _) = try makeReplica()
         replica.receive(.check(id: 4, key: key, fingerprint: 1))
         #expect(replica.answers == [.refused(id: 4, .unreadable)])
-        // A command that cannot be handed on, as its words are not known here.
         replica.request("k", r: 1, timeoutMs: 1000)
         #expect(replica.loads.isEmpty)
-        #expect(replica.replies.first?.isError == true)
+        #expect(replica.replies == [] && replica.plane.intake.forwards.flights.count == 1)
     }
 
     @Test func `a read in flight does not count a replica that has become unverified`() throws {
@@ -60,7 +59,7 @@ import Testing
         replica.apply(.rolledBack)
         replica.agree(2)
         replica.agree(3)
-        #expect(replica.replies.map(\.isError) == [true])
+        #expect(replica.replies == [] && replica.plane.intake.forwards.flights.count == 1)
     }
 
     @Test func `what is written meanwhile is kept, and counts`() throws {

@@ -105,7 +105,7 @@ import Testing
         var later = Object()
         later.write(
             .assign([8], deadline: .remove),
-            dot: Dot(actor: Actor(node: node, epochMs: 2), counter: 1),
+            dot: Dot(actor: Actor(node: NodeNumber(rawValue: 2), epochMs: 2), counter: 1),
             stamp: Timestamp(wallMs: 30), nowMs: 0)
         var both = object
         _ = both.merge(later)

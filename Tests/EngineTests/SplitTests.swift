@@ -93,7 +93,7 @@ import Testing
         #expect(isHeld(by: 3, cluster))
     }
 
-    /// Partitions of the one that is away stand still, with three replicas, four, or on their way.
+    /// Partitions of the one that is away wait, with three replicas or four.
     @Test(arguments: [(3, 4), (4, 3)])
     func `one member may be away while n changes`(from: Int, to: Int) throws {
         var options = Cluster.Options()
@@ -107,8 +107,7 @@ import Testing
         cluster.crash(4, losesPower: false)
         cluster.wait(ms: 3000)
         cluster.governance.propose(.replicate(n: to), at: 1)
-        try #require(
-            wait(cluster) { cluster[2].process?.shards[0].topology.transfers.isEmpty == false })
+        try #require(wait(cluster) { cluster[2].process?.shards[0].topology.goal != nil })
         cluster.wait(ms: 1000)
         let numbers = keys.flatMap { key in
             ["GET \(key)", "INCR c\(key)", "DEL \(key)"].map { cluster.submit($0, at: 2) }

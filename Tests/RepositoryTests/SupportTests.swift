@@ -64,6 +64,6 @@ import Testing
         #expect(!table.allowed(for: "Engine").contains("Storage"))
         #expect(table.allowed(for: "Server").contains("Storage"))
         #expect(!table.allowed(for: "Server").contains("martlet"))
-        #expect(table.allowed(for: "Storage") == ["Essentials", "Records"])
+        #expect(table.allowed(for: "Storage") == ["Essentials", "Records", "TLS"])
     }
 }

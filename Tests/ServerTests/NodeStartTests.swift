@@ -164,9 +164,13 @@ extension ProcessTests {
                     return try second.reply().text == "ERR max number of clients reached"
                 })
             #expect(try port.set("log-level", "error") == 200)
-            let length = server.log.count
+            // The audit log does not follow the level.
+            func logged() -> Int {
+                server.log.split(separator: "\n").count { !$0.contains("audit") }
+            }
+            let length = logged()
             #expect(try port.set("log-format", "json") == 200)
-            #expect(server.log.count == length)
+            #expect(logged() == length)
             #expect(try port.set("disk-floor", "1tb") == 200)
             #expect(
                 try eventually {

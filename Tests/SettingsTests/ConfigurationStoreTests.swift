@@ -134,6 +134,17 @@ import Testing
         #expect(complaint(store, ["password": password])?.hasPrefix("'password' must be") == true)
     }
 
+    @Test func `settings for one start are not saved`() throws {
+        let path = NSTemporaryDirectory() + UUID().uuidString
+        try "".write(toFile: path, atomically: true, encoding: .utf8)
+        defer { try? FileManager.default.removeItem(atPath: path) }
+        var configuration = Configuration()
+        (configuration.isFounding, configuration.isRecoveringACL) = (true, true)
+        (configuration.joinsAsNew, configuration.restore) = (true, "/backups")
+        try ConfigurationStore(configuration, path: path).rewrite()
+        #expect(try String(contentsOfFile: path, encoding: .utf8) == "")
+    }
+
     @Test func `without a file there is nothing to rewrite`() {
         #expect(throws: ConfigurationError.noFile) {
             try ConfigurationStore(Configuration()).rewrite()

@@ -527,8 +527,8 @@ struct Intake: Sendable {
         stopCoordinating(where: isDue, &keeper, &scope)
     }
 
-    /// New commands on these keys may be forwarded from now on. So that they overtake nothing, those
-    /// that wait here go first, and a connection's commands wait for its writes that are in flight.
+    /// New commands on these keys may be forwarded from now on. To keep the order, those that wait
+    /// here go first, and a connection's commands wait for its writes that are in flight.
     private mutating func stopCoordinating(
         where isDue: (Position) -> Bool, _ keeper: inout HintKeeper, _ scope: inout Scope
     ) {

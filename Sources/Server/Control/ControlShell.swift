@@ -172,13 +172,25 @@ final class ControlShell {
         } else if case .addresses(let notices) = message {
             if let node { noteAddresses(notices, from: node, link) }
         } else if case .obstacles(let obstacles) = message {
-            if let node { waits.receive(obstacles, from: node, nowNs: host.loop.now.monotonicNs) }
+            guard let node else { return answerAsWitness(link) }
+            waits.receive(obstacles, from: node, nowNs: host.loop.now.monotonicNs)
         } else if let node {
             guard queue.count < Self.backlogMax else { return }
             apply(.received(message, from: node))
         } else {
             apply(.joinRequested(message, link: link))
         }
+    }
+
+    /// Answers `JoinClient.Wish.witness`.
+    private func answerAsWitness(_ link: LinkID) {
+        let own = services.moveObstacles(host.topology, as: host.number)
+        guard own.contains(where: { $0.cause == .unverified }) else {
+            return apply(.joinRequested(.fetch, link: link))
+        }
+        let refusal = ControlMessage.refused(
+            ProposalID(rawValue: 0), reason: "node \(host.number) is unverified", isFinal: false)
+        services.answer(link, control: refusal.encoded())
     }
 
     /// A seed has sent this topology while the node was starting.

@@ -83,6 +83,11 @@ struct WaitWatch {
     }
 }
 
+extension MoveObstacle {
+    /// Whether its member is up, but cannot count in write quorums or in read quorums.
+    var impairsQuorums: Bool { cause == .diskFloor || cause == .unverified }
+}
+
 extension Reachability.State {
     /// The members that requests are not sent to, lost ones included.
     func down(besides own: NodeNumber) -> Set<NodeNumber> {
@@ -95,7 +100,8 @@ extension Reachability.State {
         func shown(_ name: String) -> String { Setting.named(name)?.shown(in: configuration) ?? "" }
         var known = WaitReport.Circumstances()
         known.down = down(besides: own)
-        known.obstacles = moveObstacles
+        let awaited = topology.awaitedMembers
+        known.obstacles = moveObstacles.filter { !$0.impairsQuorums || awaited.contains($0.node) }
         known.hasLeader = hasLeader
         known.isManual = configuration.rebalance == .manual
         known.quorums = configuration.quorums

@@ -75,9 +75,11 @@ struct Admittance {
         let asked = readmission(topology)
         var silent: NodeNumber?
         var answering: [SocketAddress] = []
+        // Another member that is being rebuilt may have shared the only copies with the candidate.
+        let isStrict = asked.candidate != nil && topology.featureLevel >= .topologySections
         for witness in asked.witnesses {
             guard let address = SocketAddress(witness.peerAddress),
-                case .told(let told) = try joining(.look).ask(address),
+                case .told(let told) = try joining(isStrict ? .witness : .look).ask(address),
                 told.clusterID == topology.clusterID
             else {
                 silent = witness.number

@@ -41,11 +41,14 @@ extension NodeServices: ControlServices {
     }
 
     func moveObstacles(_ topology: Topology, as node: NodeNumber) -> [MoveObstacle] {
-        guard topology.movingMembers.contains(node) else { return [] }
+        // Members also use these to refuse changes, but release 0.1.0 logs each such message.
+        guard topology.featureLevel >= .topologySections || topology.movingMembers.contains(node)
+        else { return [] }
         let isReceiving = topology.transfers.contains { $0.newcomer == node && $0.isCopying }
-        let space = storage.spaceState
         var causes: [MoveObstacle.Cause] = []
-        if space == .exhausted || space == .low && isReceiving { causes.append(.diskFloor) }
+        if storage.spaceState == .exhausted || storage.spaceState == .low {
+            causes.append(.diskFloor)
+        }
         if isReceiving, reachability.current.clockDefect != nil { causes.append(.clock) }
         if let cause = soleCopies.obstacle { causes.append(cause) }
         if gaps.load(ordering: .relaxed) > 0 { causes.append(.unverified) }

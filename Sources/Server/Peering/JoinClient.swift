@@ -14,6 +14,8 @@ final class JoinClient: StreamHandler {
         case join
         /// To be told the topology, and no more.
         case look
+        /// The same, but a member whose data is unverified declines. Needs feature level 2.
+        case witness
         /// To be told, as this member in this run, whether it runs already. The handshake is not
         /// completed, so the other side does not take this run for the member.
         case probe(cluster: UniqueID, NodeNumber, life: UInt64, previous: UInt64)
@@ -185,6 +187,7 @@ final class JoinClient: StreamHandler {
                 switch wish {
                 case .join: .joinRequest(proposal, description)
                 case .look, .probe: .fetch
+                case .witness: .obstacles([])
                 }
             writer.append(.control(request.encoded()))
             stream.write(writer.take(header: PeerFrameHeader(epoch: 0)))

@@ -11,6 +11,21 @@ extension NodeAdmin {
     /// Throws if the changes together would take a quorum away, given who is down now.
     func checkQuorums(_ changes: [TopologyChange]) throws(AdminError) {
         if let loss = quorumLoss(by: changes) { throw .refused(loss.description) }
+        let state = services.reachability.current
+        let impaired = state.moveObstacles.filter(\.impairsQuorums)
+        guard !impaired.isEmpty, case .success(let next) = state.topology.planning(changes),
+            let loss = state.topology.quorumLoss(
+                by: next, down: state.down(besides: number).union(impaired.map(\.node)),
+                quorums: services.configuration.current.quorums),
+            let obstacle = impaired.first(where: { loss.nodes.contains($0.node) })
+        else { return }
+        let (condition, remedy) =
+            obstacle.cause == .diskFloor
+            ? ("is below its 'disk-floor'", "free space there first")
+            : ("is unverified", "wait until its /ready answers 200")
+        throw .refused(
+            "node \(obstacle.node) \(condition), and after this change a quorum would depend on "
+                + "it: \(remedy)")
     }
 
     /// Nil also for changes that cannot be made at all: the leader refuses those.

@@ -177,7 +177,7 @@ final class NodeTLS: Sendable {
         guard settings.mode != .no else { return nil }
         let new = try LoadedCertificates(settings, peerName: settings.peerName ?? peerHost)
         // Only a warning at the start: a single node needs no valid peer name.
-        if let old = loaded, old.hasPeerName, !new.hasPeerName, old.peerName == new.peerName {
+        if let old = loaded, old.hasPeerName, !new.hasPeerName {
             throw TLSError(
                 "the certificate \(settings.certificateFile) is not valid for '\(new.peerName)', "
                     + "which other nodes verify")

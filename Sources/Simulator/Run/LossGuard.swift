@@ -42,8 +42,8 @@ struct LossGuard {
     }
 
     /// Whether one of these nodes is unverified after tombstones were purged. If all replicas are
-    /// unverified at once and some are older than the purge, none of them can prove the deletion, and
-    /// they keep the values, as documented.
+    /// unverified at once and some are older than the purge, none of them can prove the deletion.
+    /// They keep the values, as documented.
     func isUnverifiedAfterPurge(_ nodes: [Int]) -> Bool {
         let counters =
             cluster.pastCounters
