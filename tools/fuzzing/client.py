@@ -101,7 +101,8 @@ class Client:
         tail = b""
         patience = PATIENCE_FACTOR * self.options.patience
         deadline = time.monotonic() + patience
-        while not tail.endswith(end):
+        # After MONITOR, more follows the end.
+        while end not in tail:
             moved = False
             if rest:
                 try:
@@ -113,7 +114,7 @@ class Client:
                 part = connection.recv(1 << 20)
                 if not part:
                     raise EOFError
-                tail = (tail + part)[-len(end):]
+                tail = tail[-len(end):] + part
                 moved = True
             except BlockingIOError:
                 pass

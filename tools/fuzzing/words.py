@@ -59,7 +59,7 @@ ALWAYS_SHAPED = {"client|pause"}
 LEFT_OUT = {"shutdown", "config|set", "config|rewrite", "debug", "failover", "replicaof", "slaveof"}
 # These make everybody wait by their nature: drawn once in so many.
 # So are answers of hundreds of kilobytes, and wrong passwords, which are answered late.
-RARE = {"flushall": 3000, "flushdb": 3000, "client|kill": 20, "quit": 20, "keys": 10, "auth": 300,
+RARE = {"monitor": 300, "flushall": 3000, "flushdb": 3000, "client|kill": 20, "quit": 20, "keys": 10, "auth": 300,
         "client|pause": 100, "command|docs": 50, "command": 50, "command|info": 20}
 
 
