@@ -58,7 +58,23 @@ func program(_ folder: String, _ dependencies: [String]) -> Target {
         name: folder, dependencies: modules(dependencies), swiftSettings: strict + optimised)
 }
 
+/// Injected bugs exist in debug builds, and in release builds made with `MARTLET_INJECTED_BUGS` in
+/// the environment. Other builds have neither the hooks nor the names of the bugs.
+let injection: [SwiftSetting] =
+    Context.environment["MARTLET_INJECTED_BUGS"] != nil
+    ? [.define("MARTLET_INJECTED_BUGS")]
+    : [
+        .define("MARTLET_INJECTED_BUGS", .when(configuration: .debug)),
+        .unsafeFlags(
+            ["-Xfrontend", "-disable-reflection-metadata"], .when(configuration: .release)),
+    ]
+
 extension Target {
+    func with(_ settings: [SwiftSetting]) -> Target {
+        swiftSettings = (swiftSettings ?? []) + settings
+        return self
+    }
+
     /// - Parameter inputs: folders of the target that only the plugin reads.
     func using(plugin: String, inputs: [String] = []) -> Target {
         plugins = [.plugin(name: plugin)]
@@ -118,6 +134,7 @@ let package = Package(
         system("CZlib", package: "zlib1g-dev"),
 
         // Layer 0.
+        library("Injection").with(injection),
         library("Hashing", ["CXXHash"]),
         shared("Essentials"),
         shared("HashSlots"),
@@ -140,21 +157,28 @@ let package = Package(
         library("Records", ["Essentials", "Hashing", "Placement"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
-        library("Consensus", ["Essentials"]),
+        library("Consensus", ["Essentials", "Injection"]),
         library(
             "Commands",
             [
                 "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
             ]),
-        library("Membership", ["Essentials", "Hashing", "Placement"]),
+        library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
         library("AccessControl", ["Commands", "Essentials", "Membership", "RESP"]),
         // Layer 3: pure.
         library(
+            "ControlPlane",
+            [
+                "Consensus", "Essentials", "Hashing", "Injection", "Membership", "PeerProtocol",
+                "Placement",
+            ]),
+        library(
             "Engine",
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "Essentials", "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
+                "Injection", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
+                "Records",
                 "Replication",
             ]),
         // Edges.
@@ -179,7 +203,8 @@ let package = Package(
             "Server",
             [
                 "AccessControl",
-                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus", "Engine",
+                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus",
+                "ControlPlane", "Engine",
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RESP",
@@ -188,9 +213,11 @@ let package = Package(
         library(
             "Simulator",
             [
-                "AntiEntropy", "Causality", "Commands", "Consensus", "Engine", "Essentials",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials",
                 "Hashing",
-                "Histories", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
+                "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
+                "RESP",
                 "Records",
             ]),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
@@ -214,7 +241,10 @@ let package = Package(
             ]),
         program(
             "martlet-sim",
-            ["Essentials", "MartletBuild", "Membership", "Placement", "Platform", "Simulator"]),
+            [
+                "Essentials", "Injection", "MartletBuild", "Membership", "Placement", "Platform",
+                "Simulator",
+            ]),
 
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
@@ -245,9 +275,9 @@ let package = Package(
         tests(
             "EngineTests",
             [
-                "AntiEntropy", "Causality", "Commands", "Consensus", "Engine", "Essentials",
-                "Membership", "Objects",
-                "PeerProtocol", "Placement", "RESP", "Records", "Replication", "Simulator",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
+                "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
         tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
@@ -266,7 +296,8 @@ let package = Package(
         tests(
             "ServerTests",
             [
-                "Admin", "Causality", "Commands", "Consensus", "Engine", "Essentials", "Logging",
+                "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
                 "Server", "Settings", "Storage", "TestSupport",
             ]),
@@ -288,7 +319,8 @@ let package = Package(
         tests(
             "FuzzTests",
             [
-                "Causality", "Commands", "Consensus", "Engine", "Essentials", "Hashing",
+                "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
+                "Hashing",
                 "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
             ]),
         tests("RepositoryTests", []),

@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 // A node whose disk may be an earlier state of itself: a directory that was restored, or copied.
 // It may have voted, confirmed entries and led since, and has forgotten that. Taken for the node
@@ -122,7 +123,7 @@ extension Raft {
     }
 
     private func hasHeardAll(_ doubt: Doubt) -> Bool {
-        if bug == .trustsFewAnswers { return !doubt.answers.isEmpty }
+        if injected(.trustsFewAnswers) { return !doubt.answers.isEmpty }
         return doubt.silent(among: witnesses(of: doubt)).isEmpty
     }
 

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletInjection
 
 // What a follower does with its leader's entries (thesis, section 3.5).
 
@@ -12,7 +13,7 @@ extension Raft {
             let hint = log.hint(before: previous, commitIndex: commitIndex)
             return send(sender, .mismatched(previousIndex: previous.index, hint: hint))
         }
-        if bug == .truncatesTooMuch { truncate(from: previous.index + 1) }
+        if injected(.truncatesTooMuch) { truncate(from: previous.index + 1) }
         for entry in entries where entry.index > commitIndex {
             if let known = log.term(at: entry.index) {
                 if known == entry.term { continue }
@@ -22,7 +23,7 @@ extension Raft {
             write.appended.append(entry)
         }
         var match = max(previous.index + UInt64(entries.count), commitIndex)
-        if bug == .confirmsTooMuch { match = log.last.index }
+        if injected(.confirmsTooMuch) { match = log.last.index }
         if leaderCommit > commitIndex { commit(to: min(leaderCommit, match)) }
         send(sender, .appended(matchIndex: match))
     }

@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 // What a leader does: take proposals, send entries, count who has them (thesis, 3.5 and 3.6).
 
@@ -60,16 +61,16 @@ extension Raft {
     /// have an electorate that a majority has meanwhile replaced, and two changes at once need not
     /// have overlapping majorities.
     private func obstacle(to next: Electorate, _ nowNs: UInt64) -> Decline? {
-        guard commitIndex >= termStart || bug == .changesVotersEarly,
-            log.electorate.index <= commitIndex
-        else { return .electorateChanging }
+        var hasCommitted = commitIndex >= termStart
+        if injected(.changesVotersEarly) { hasCommitted = true }
+        guard hasCommitted, log.electorate.index <= commitIndex else { return .electorateChanging }
         guard mayFollow(next), next.voters.count <= Electorate.votersMax else {
             return .electorateTooFar
         }
+        if injected(.changesVotersEarly) { return nil }
         let coming = next.voters.filter { !electorate.isVoter($0) }
         let now = Now(monotonicNs: nowNs, wallMs: 0)
-        return coming.allSatisfy { isCaughtUp($0, now: now) || bug == .changesVotersEarly }
-            ? nil : .learnerBehind
+        return coming.allSatisfy { isCaughtUp($0, now: now) } ? nil : .learnerBehind
     }
 
     /// What this node would have to propose next so that `wanted` become the voters, and all other
@@ -77,9 +78,9 @@ extension Raft {
     public func electorate(
         towards wanted: [NodeNumber], members: [NodeNumber], now: Now
     ) -> Electorate? {
-        guard bug == .changesVotersEarly ? role == .leader : isLeading && isSettled else {
-            return nil
-        }
+        var mayPropose = isLeading && isSettled
+        if injected(.changesVotersEarly) { mayPropose = role == .leader }
+        guard mayPropose else { return nil }
         return nextElectorate(towards: wanted, members: members) { isCaughtUp($0, now: now) }
     }
 
@@ -215,11 +216,11 @@ extension Raft {
         }
         guard agreed > commitIndex else { return false }
         guard log.term(at: agreed) == term else {
-            if bug == .commitsEarlierTerms { commit(to: agreed) }
+            if injected(.commitsEarlierTerms) { commit(to: agreed) }
             return false
         }
         commit(to: agreed)
-        if bug == .adoptsVotersLate { updateFollowers(nowNs) }
+        if injected(.adoptsVotersLate) { updateFollowers(nowNs) }
         if !isLeading {
             isLeading = true
             outgoing.append(.lead(term: term))

@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 /// One node's part in agreeing on a log: Raft, after Ongaro's thesis (2014), with pre-vote (9.6),
 /// check-quorum (6.2), learners (4.2.1), single-member changes (4.1) with the correction of 2015,
@@ -68,8 +69,6 @@ public struct Raft: Sendable {
     public let node: NodeNumber
     let timing: RaftTiming
     let limits: RaftLimits
-    /// A mistake to make, for the simulator to find.
-    package var bug = DeliberateRaftBug.none
     var random: SeededRandom
 
     // Durable.
@@ -126,6 +125,7 @@ public struct Raft: Sendable {
         log = RaftLog(stored.snapshot, stored.entries)
         commitIndex = stored.snapshot.position.index
         if !ballot.isCertain { doubt = Doubt(inquiry: random.next()) }
+        if injected(.trustsRestoredLog) { doubt = nil }
     }
 
     public var term: UInt64 { ballot.term }
@@ -156,7 +156,7 @@ public struct Raft: Sendable {
         case .doubted: beginDoubt(nowNs)
         case .leaving: transfer(nowNs)
         }
-        if bug == .sendsBeforeStoring { takeMessages(into: &effects) }
+        if injected(.sendsBeforeStoring) { takeMessages(into: &effects) }
         if !write.isEmpty { effects.append(.store(write)) }
         write = RaftWrite()
         effects.append(contentsOf: outgoing)
@@ -222,7 +222,7 @@ public struct Raft: Sendable {
             .chunkTaken, .takeOver:
             break
         }
-        if bug == .staleLeaderCommits, role == .leader, message.term > term, !message.isLeaders {
+        if injected(.staleLeaderCommits), role == .leader, message.term > term, !message.isLeaders {
             return noteAppended(log.last.index, by: sender, nowNs)
         }
         if message.term > term { become(.follower, term: message.term, leader: nil, nowNs) }

@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 /// What a member says about where others reach it. Any member passes it on.
 public struct AddressNotice: Hashable, Sendable {
@@ -61,8 +62,6 @@ public struct AddressBook: Sendable {
     private var entries: [Listing] = []
     /// Places to look at besides, whoever may be there: what `join` says.
     public var seeds: [String] = []
-    /// For the simulator: looks where the topology says, and nowhere else.
-    package var isStubborn = false
 
     /// - Parameter own: this node, and what others are to dial.
     public init(own: AddressNotice) { self.own = own }
@@ -171,7 +170,7 @@ public struct AddressBook: Sendable {
     ///   enough, since what it finds is noted here.
     public func place(of node: NodeNumber, tries: Int, mayRoam: Bool) -> String? {
         guard let entry = entries.first(where: { $0.node == node }) else { return nil }
-        guard !isStubborn else { return entry.written.peer }
+        if injected(.looksWhereWritten) { return entry.written.peer }
         let likely = Self.unique(entry.likely).filter { !isTaken($0, for: node) }
         let elsewhere = mayRoam ? elsewhere(than: likely, for: node) : []
         guard !elsewhere.isEmpty else {

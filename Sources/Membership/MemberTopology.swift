@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 /// What one node knows of the topology, and its part in changing it.
 ///
@@ -82,8 +83,6 @@ public struct MemberTopology: Sendable {
     private let id: UniqueID
     /// The newest topology adopted; nil on a node that is about to join.
     public private(set) var topology: Topology?
-    /// A deliberate mistake: see `DeliberateRaftBug.answersAnswers`.
-    package var answersAlways = false
     private let timing: TopologyTiming
     private var hold: Hold?
     /// The latest attempt that has ended here. What arrives of it or of earlier ones is late.
@@ -150,7 +149,10 @@ public struct MemberTopology: Sendable {
             adopt(received, into: &effects)
         } else if received == current {
             // The authority did not hear it the first time. It counts on members only.
-            if member != nil || answersAlways { effects.append(.acknowledge(epoch: current.epoch)) }
+            if member != nil { effects.append(.acknowledge(epoch: current.epoch)) }
+            if injected(.answersAnswers), member == nil {
+                effects.append(.acknowledge(epoch: current.epoch))
+            }
         } else if received.epoch == current.epoch {
             effects.append(.report(.sameEpoch(current.epoch)))
         }

@@ -1,6 +1,8 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
 
@@ -42,9 +44,8 @@ extension Cluster {
         options.bounds.apply(to: &settings)
         settings.confirmsEpoch = options.confirmsEpoch
         settings.waitsForClock =
-            options.confirmsEpoch && options.bug != .trustsOwnClock
+            options.confirmsEpoch && !injected(.trustsOwnClock)
             && topology.activeMembers.count > 1
-        settings.bug = options.bug
         settings.shards = self[index].shards
         let shards = (0..<self[index].shards).map { shard in
             settings.shard = shard
@@ -52,7 +53,7 @@ extension Cluster {
             plane.admission.waitNsMax = UInt64(options.waitMsMax) * 1_000_000
             return Process.Shard(
                 plane: plane, topology: topology, rules: rules(of: topology),
-                pass: Pass(bug: options.bug))
+                pass: Pass())
         }
         self[index].life += 1
         reigns.note(topology, atNs: timeNs)
@@ -92,7 +93,7 @@ extension Cluster {
             post(.hintsFound(accounts), to: index, shard: shard)
             post(.treesFound(trees), to: index, shard: shard)
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
-            if !gaps.isEmpty { post(.gapsFound(gaps), to: index, shard: shard) }
+            if !gaps.isEmpty { post(.unverifiedFound(gaps), to: index, shard: shard) }
         }
     }
 
@@ -212,9 +213,7 @@ extension Cluster {
     }
 
     private func rules(of topology: Topology) -> ConsistencyRules {
-        var rules = ConsistencyRules(settings: options.consistency, topology: topology)
-        rules.bug = options.bug
-        return rules
+        ConsistencyRules(settings: options.consistency, topology: topology)
     }
 
     /// A shard serves by another topology from now on.
@@ -230,8 +229,8 @@ extension Cluster {
 
     /// No actor of an earlier run is continued, whatever the disk says about it.
     private func horizonMs(_ index: Int, after facts: Disk.Facts) -> UInt64 {
-        if options.bug == .continuesLife, facts.wasStoppedCleanly { return facts.trustHorizonMs }
-        return Life.begin(
+        if injected(.continuesLife), facts.wasStoppedCleanly { return facts.trustHorizonMs }
+        return Incarnation.begin(
             wallMs: now(index).wallMs, usedMs: max(facts.trustHorizonMs, facts.epochCeilingMs),
             using: &random)
     }
@@ -252,7 +251,7 @@ extension ClusterOptions.Bounds {
         if let count = lingering { settings.lingeringMax = count }
         if let count = siblings { settings.siblingsMax = count }
         if let count = tokenExceptions { settings.tokenExceptionsMax = count }
-        if let bytes = seedBytes { settings.seedBytes = bytes }
+        if let bytes = streamBytes { settings.streamBytes = bytes }
         settings.guessesWildly = guessesWildly
         if refinesTrees {
             settings.treeScaleMax = 2

@@ -1,7 +1,9 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletHashing
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
@@ -167,7 +169,7 @@ final class Cluster {
     func now(_ index: Int) -> Now {
         let machine = machineNow(index)
         guard let clock = self[index].process?.clock else { return machine }
-        let trusts = options.bug == .trustsOwnClock
+        let trusts = injected(.trustsOwnClock)
         let wallMs = trusts ? machine.wallMs : clock.commonMs(atNs: machine.monotonicNs)
         if clock.isSettled(nowNs: machine.monotonicNs), clock.judgement == .sound {
             clockErrors.note(Int64(wallMs) - Int64(trueMs))

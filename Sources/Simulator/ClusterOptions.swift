@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -49,8 +50,6 @@ struct ClusterOptions {
     var control = ControlPlane.Settings()
     /// The highest feature level of each node's first build; nil for a run without upgrades.
     var builds: [FeatureLevel]?
-    /// A mistake that every node's shards make.
-    var bug = DeliberateBug.none
 
     /// Bounds that are far away in a server; nil leaves them there.
     struct Bounds {
@@ -59,7 +58,7 @@ struct ClusterOptions {
         var lingering: Int?
         var siblings: Int?
         var tokenExceptions: Int?
-        var seedBytes: Int?
+        var streamBytes: Int?
         var guessesWildly = false
         /// Whether leaves of trees become finer at once, counted record by record.
         var refinesTrees = false

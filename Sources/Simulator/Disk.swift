@@ -101,7 +101,7 @@ struct Disk {
     }
 
     var hasTombstones: Bool {
-        written[.objects].contains { Object.mark(of: Record(key: $0, value: $1)).isTombstone }
+        written[.objects].contains { Object.digest(of: Record(key: $0, value: $1)).isTombstone }
     }
 
     mutating func write(_ batch: Batch) {
@@ -195,8 +195,8 @@ struct Disk {
     }
 
     var stampsUsedMs: UInt64 {
-        let found = scan(.meta, from: StampMark.keysStart, to: StampMark.keysEnd, .unlimited)
-        return StampMark.latestMs(in: found.records.map(\.value))
+        let found = scan(.meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd, .unlimited)
+        return TimestampHighWaterMark.latestMs(in: found.records.map(\.value))
     }
 
     /// Partitions of which something may be missing.

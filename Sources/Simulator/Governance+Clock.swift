@@ -1,5 +1,7 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPeerProtocol
 
@@ -34,7 +36,7 @@ extension Governance {
             case .judged(let judgement):
                 cluster.trace.note(
                     .control, cluster[index].name, judgement.defect ?? "the clock is sound")
-                guard cluster.options.bug != .trustsOwnClock else { continue }
+                if injected(.trustsOwnClock) { continue }
                 for shard in 0..<cluster.shardCount(index) {
                     cluster.post(.clockJudged(judgement), to: index, shard: shard)
                 }

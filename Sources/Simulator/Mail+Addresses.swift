@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -34,7 +35,6 @@ extension Mail {
                 addresses: MemberAddresses(
                     peer: cluster[index].listens, client: addresses.client, admin: addresses.admin))
         )
-        book.isStubborn = cluster.options.bug == .looksWhereWritten
         book.update(topology)
         return book
     }

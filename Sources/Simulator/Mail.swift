@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
@@ -27,7 +28,7 @@ extension NodeLoop {
             state.changes.append(change)
         case .reply, .send, .answer, .read, .scan, .bulk:
             leave(effect)
-        case .tellOfHints(let notice): note(notice, at: index)
+        case .hintNotice(let notice): note(notice, at: index)
         // These clients send what they have to send.
         case .heldBack: break
         case .requestSync: state.wantsSync = true
@@ -94,14 +95,14 @@ extension NodeLoop {
             let disk = cluster[index].disk
             let found = disk.scan(token.family, from: start, to: end, limits)
             let stops =
-                cluster.options.bug == .stopsAtDamage && token.family == .objects
+                injected(.stopsAtDamage) && token.family == .objects
                 && disk.hasDamage(from: start, to: found.next ?? end)
             let outcome = stops ? .unreadable : ScanOutcome.chunk(found.records, next: found.next)
             let delayNs = cluster.random.durationNs(
                 upToMs: cluster.weather.loadMs * cluster[index].diskSlowness)
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
-        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
+        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
             .heldBack:
             break
         }

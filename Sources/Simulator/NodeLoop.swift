@@ -160,7 +160,7 @@ struct NodeLoop {
         let epoch = state.plane.epoch
         if case .topologyAdopted(let topology) = event {
             if topology.flushStamp > state.topology.flushStamp {
-                let hasServed = state.plane.isStandingSure(now: cluster.now(index))
+                let hasServed = state.plane.isEpochConfirmed(now: cluster.now(index))
                 cluster.observer?(
                     .flushed(
                         node: index, shard: shard, stamp: topology.flushStamp,
@@ -185,8 +185,8 @@ struct NodeLoop {
         }
         let after = state.plane.counters
         if after.actorsRetired != before.actorsRetired { noteRetired(effects) }
-        if after.standIns != before.standIns { cluster.noteStandIn(event) }
-        let standIns = after.standInWrites - before.standInWrites
+        if after.fallbackCommands != before.fallbackCommands { cluster.noteStandIn(event) }
+        let standIns = after.fallbackWrites - before.fallbackWrites
         // A key whose record tells too little gets a dot of its own, which is no write.
         let renewed = after.actorsRenewed - before.actorsRenewed
         let coverings = after.coverings - before.coverings

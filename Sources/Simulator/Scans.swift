@@ -34,7 +34,7 @@ struct Scans {
     ) {
         guard let process = cluster[place.node].process else { return }
         let shard = process.shards[Self.loop]
-        guard shard.plane.isStandingSure(now: cluster.now(place.node)) else {
+        guard shard.plane.isEpochConfirmed(now: cluster.now(place.node)) else {
             return cluster.plan(
                 .due(place) { begin(scan, wanted, place, retry: retry, done: done) },
                 inNs: Self.standingPauseNs)
@@ -66,7 +66,7 @@ struct Scans {
         let delayNs = cluster.random.durationNs(
             upToMs: cluster.weather.loadMs * cluster[place.node].diskSlowness)
         let shards = cluster[place.node].process?.shards ?? []
-        let skips = ScanSkips(joining: shards.map { $0.plane.healing.skips(of: part) })
+        let skips = ScanSkips(joining: shards.map { $0.plane.skips(of: part) })
         cluster.plan(
             .due(place) {
                 let keys = cluster[place.node].disk.keys

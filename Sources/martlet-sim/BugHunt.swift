@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPlatform
 internal import MartletSimulator
 internal import Synchronization
@@ -17,6 +18,7 @@ struct BugHunt: Sendable {
     private let kind: RunKind?
 
     init(_ options: Options) throws(Failure) {
+        try Self.checkBuild()
         if let name = options.bug {
             bugs = [try Self.bug(named: name)]
         } else {
@@ -26,7 +28,15 @@ struct BugHunt: Sendable {
         kind = options.kind
     }
 
+    private static func checkBuild() throws(Failure) {
+        guard !canInjectBugs else { return }
+        throw .usage(
+            "this build has no injected bugs; run tools/soak bugs, or build with "
+                + "MARTLET_INJECTED_BUGS=1 swift build -c release --product martlet-sim")
+    }
+
     static func bug(named name: String) throws(Failure) -> PlantedBug {
+        try checkBuild()
         guard let bug = PlantedBug.all.first(where: { $0.name == name }) else {
             let names = PlantedBug.all.map(\.name).joined(separator: ", ")
             throw .usage("there is no such bug; there are \(names)")

@@ -109,7 +109,10 @@ import Testing
         replica.request("k", .set([1], .plain), w: 2, timeoutMs: 1000)
         replica.load()
         replica.commit()
-        return (replica, try #require(replica.plane.intake.coordinator.writes.flights.ids.first))
+        return (
+            replica,
+            try #require(replica.plane.coordination.intake.coordinator.writes.flights.ids.first)
+        )
     }
 
     /// What a peer holds that has had a value of its own, by a later clock, as it took the last

@@ -74,7 +74,7 @@ import Testing
         let cluster = try Cluster()
         _ = cluster.ask("SET key v", at: 1)
         let nowMs = cluster.now(1).wallMs
-        let ahead = Life.aheadMsMax
+        let ahead = Incarnation.aheadMsMax
         // Actors further ahead than any node comes.
         for epochMs in [nowMs + 2 * ahead, Actor.epochMsMax] {
             #expect(put(context(epochMs: epochMs), at: cluster, "x").hasPrefix("ERR invalid"))
@@ -88,7 +88,7 @@ import Testing
         let further = context(epochMs: nowMs + ahead + 1000)
         #expect(put(further, at: cluster, "x").hasPrefix("ERR invalid"))
         let reachedMs = cluster[1].process?.shards[0].plane.epochReachedMs ?? .max
-        #expect(reachedMs <= nowMs + ahead + 2 * Life.spreadMs)
+        #expect(reachedMs <= nowMs + ahead + 2 * Incarnation.spreadMs)
         var forged = context(epochMs: nowMs + ahead / 2)
         #expect(put(forged, at: cluster, "a") == "taken")
         for node: UInt16 in 1...3 {

@@ -45,7 +45,7 @@ import Testing
         replica.answer(.differs(id: id, record: makeRecord(counter: 2)), from: 3)
         replica.commit()
         #expect(replica.replies == [.bulk([3])])
-        #expect(replica.plane.counters.recordsHealed == 1)
+        #expect(replica.plane.counters.recordsRepaired == 1)
         // What they hold is stored in its place.
         #expect(replica.stored == 1)
     }
@@ -71,7 +71,7 @@ import Testing
     @Test(arguments: [PeerMessage.Refusal.unreadable, .overloaded])
     func `of two damaged copies the third heals each`(refusal: PeerMessage.Refusal) throws {
         var replica = try makeReplica()
-        replica.apply(.damageFound([], keys: [ObjectKey(key)]))
+        replica.apply(.corruptionFound([], keys: [ObjectKey(key)]))
         replica.failLoad()
         let id = try #require(replica.checks.last)
         replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 2)
@@ -163,7 +163,7 @@ import Testing
             replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 3)
         }
         #expect(replica.replies.map(\.isError) == [true])
-        #expect(replica.plane.counters.recordsHealed == 1)
+        #expect(replica.plane.counters.recordsRepaired == 1)
     }
 
     @Test func `nobody waits for silent replicas longer than a second`() throws {

@@ -63,7 +63,7 @@ import Testing
         var before = replica.effectCount
         try replica.adopt(.flush(stamp: 1 << 40))
         var passes = 0
-        while replica.plane.intake.heavy.count > 0 {
+        while replica.plane.coordination.intake.heavy.count > 0 {
             // Each reads its record, since memory is empty.
             #expect(replica.effectCount - before <= 2 * Endings.ofPassMax)
             before = replica.effectCount

@@ -15,32 +15,32 @@ import Testing
     private static let peer = NodeNumber(rawValue: 2)
 
     private var exchanges = Exchanges()
-    private var objects: ObjectStore
-    private let keeper = HintKeeper()
-    private var scope: Scope
+    private var store: ReplicaStore
+    private var shared = MaintenanceContext()
+    private var context: ShardContext
 
     init() throws {
         let topology = try TopologyStore.shared.topology(Cluster.Options())
         let node = NodeNumber(rawValue: 1)
         let settings = ShardSettings(
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        scope = Scope(settings, Routing(node: node, topology))
-        scope.now = Now(monotonicNs: 100 * Self.second, wallMs: 1)
-        objects = ObjectStore(settings, topology.partitioning)
-        scope.routing.setReachable(Self.peer, true)
+        context = ShardContext(settings, Routing(node: node, topology))
+        context.now = Now(monotonicNs: 100 * Self.second, wallMs: 1)
+        store = ReplicaStore(settings, topology.partitioning)
+        context.routing.setReachable(Self.peer, true)
         exchanges.partners = [Self.peer: 1]
     }
 
-    private var nowNs: UInt64 { scope.now.monotonicNs }
+    private var nowNs: UInt64 { context.now.monotonicNs }
 
     /// What the peer is asked after so long.
     private mutating func questions(
         afterMs ms: UInt64 = 0
     ) -> [(id: UInt64, question: TreeQuestion)] {
-        scope.effects = []
-        scope.now.monotonicNs += ms * 1_000_000
-        exchanges.tick(keeper, Offers(), &objects, &scope)
-        return scope.effects.compactMap(Self.question)
+        context.effects = []
+        context.now.monotonicNs += ms * 1_000_000
+        exchanges.tick(Offers(), &shared, &store, &context)
+        return context.effects.compactMap(Self.question)
     }
 
     private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeQuestion)? {
@@ -53,13 +53,13 @@ import Testing
     private mutating func answer(
         _ id: UInt64, differing: [UInt16]
     ) -> (id: UInt64, question: TreeQuestion)? {
-        scope.effects = []
-        exchanges.noteCompared(id, differing, &objects, &scope)
-        return scope.effects.compactMap(Self.question).first
+        context.effects = []
+        exchanges.noteCompared(id, differing, &shared, &store, &context)
+        return context.effects.compactMap(Self.question).first
     }
 
     private func pair(_ partition: PartitionID) -> RepairPair? {
-        exchanges.shown(keeper, objects, scope).first {
+        exchanges.shown(store, context).first {
             $0.partition == partition && $0.peer == Self.peer
         }
     }
@@ -69,10 +69,10 @@ import Testing
         for _ in 0..<1000 {
             guard let (id, question) = questions(afterMs: 10).first else { continue }
             if case .roots = question {
-                exchanges.noteCompared(id, [0], &objects, &scope)
+                exchanges.noteCompared(id, [0], &shared, &store, &context)
             } else {
                 let position = Position(rawValue: question.position)
-                return (id, scope.routing.partitioning.partition(of: position))
+                return (id, context.routing.partitioning.partition(of: position))
             }
         }
         throw Failure.nothingCompared
@@ -85,7 +85,7 @@ import Testing
         let (id, partition) = try begin()
         let startNs = nowNs
         #expect(pair(partition)?.isVerified == false)
-        scope.now.monotonicNs += Self.second
+        context.now.monotonicNs += Self.second
         let branch = try #require(answer(id, differing: [3]))
         #expect(pair(partition)?.isUnderWay == true)
         answer(branch.id, differing: [])
@@ -95,11 +95,11 @@ import Testing
         #expect(!found.isUnderWay)
         #expect(found.obstacle == nil)
         // Half of the period, and nobody asks about it again.
-        let periodMs = scope.settings.antiEntropyPeriodNs / 1_000_000
+        let periodMs = context.settings.antiEntropyPeriodNs / 1_000_000
         for _ in 0..<100 {
             for (_, question) in questions(afterMs: periodMs / 200) {
                 let position = Position(rawValue: question.position)
-                #expect(scope.routing.partitioning.partition(of: position) != partition)
+                #expect(context.routing.partitioning.partition(of: position) != partition)
             }
         }
     }
@@ -115,20 +115,20 @@ import Testing
 
     @Test mutating func `an exchange that the other's absence overtakes verifies nothing`() throws {
         let (id, partition) = try begin()
-        scope.now.monotonicNs += Self.second
+        context.now.monotonicNs += Self.second
         exchanges.hurry(to: Self.peer, partition, nowNs)
-        exchanges.noteCompared(id, [], &objects, &scope)
+        exchanges.noteCompared(id, [], &shared, &store, &context)
         #expect(pair(partition)?.isVerified == false)
-        #expect(scope.errands.isEmpty)
+        #expect(shared.notices.nextSequence == .max)
     }
 
     /// Where leaves have many keys, to read all of them for one that differs would be felt.
     @Test mutating func `finer leaves are compared before keys are read`() throws {
-        let partitioning = scope.routing.partitioning
+        let partitioning = context.routing.partitioning
         let count = Segments.count(of: partitioning, scale: 2)
         var tree = SumTree(isKnown: true, scale: 2)
         for leaf in 0..<count { tree.set(KeySum(marks: 1, count: 1), of: leaf, of: count) }
-        objects.trees.start(with: FoundTrees(whole: partitioning.all.map { _ in tree }), &scope)
+        store.trees.start(with: FoundTrees(whole: partitioning.all.map { _ in tree }), &context)
         let (id, partition) = try begin()
         // The fourth branch, its sixth segment, and that once more.
         let branch = try #require(answer(id, differing: [3]))
@@ -148,7 +148,7 @@ import Testing
         }
         #expect(leaves.map { Int($0.first) } == (0..<4).map { 4 * segment + $0 })
         answer(closer.id, differing: [2])
-        guard case .scan(let from, let to, _, _, _) = scope.effects.last else {
+        guard case .scan(let from, let to, _, _, _) = context.effects.last else {
             throw Failure.nothingCompared
         }
         let ends = [2, 3].map {
@@ -161,14 +161,14 @@ import Testing
     @Test mutating func `what holds a pair back is named`() throws {
         let (id, partition) = try begin()
         #expect(pair(partition)?.obstacle == .isDue)
-        exchanges.fail(id, &scope)
+        exchanges.fail(id, &context)
         #expect(pair(partition)?.obstacle == .unanswered)
         exchanges.partners = [:]
         #expect(pair(partition)?.obstacle == .knowsNoTrees)
-        scope.routing.setReachable(Self.peer, false)
+        context.routing.setReachable(Self.peer, false)
         #expect(pair(partition)?.obstacle == .unreachable)
         let sum = try #require(
-            RepairFigures.sum(exchanges.shown(keeper, objects, scope)).first {
+            RepairFigures.sum(exchanges.shown(store, context)).first {
                 $0.peer == Self.peer
             })
         #expect(sum.heldBack == sum.partitions)
@@ -181,6 +181,6 @@ import Testing
         exchanges.compareNow(RepairChoice(), nowNs)
         exchanges.compareNow(RepairChoice(partitions: 40...40), nowNs)
         let position = try #require(questions().first?.question.position)
-        #expect(scope.routing.partitioning.partition(of: Position(rawValue: position)) == named)
+        #expect(context.routing.partitioning.partition(of: Position(rawValue: position)) == named)
     }
 }

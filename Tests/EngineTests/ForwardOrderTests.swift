@@ -13,10 +13,9 @@ import Testing
 /// Commands of one connection on one key, through a node that does not hold it.
 @Suite struct ForwardOrderTests {
     /// Node 3 of four holds no replica of `k`; nodes 2, 4 and 1 do.
-    private func cluster(_ bug: DeliberateBug = .none) throws -> Cluster {
+    private func cluster() throws -> Cluster {
         var options = Cluster.Options()
         options.nodes = 4
-        options.bug = bug
         let cluster = try Cluster(options)
         cluster.settle()
         return cluster
@@ -48,7 +47,7 @@ import Testing
         let connection = try #require(cluster.connect(to: 3, loop: 0))
         let shard = try #require(cluster[3].process?.shards.first)
         _ = send(["SET k v"], on: connection, cluster)
-        shard.plane.intake.noteOtherCoordinators()
+        shard.plane.coordination.intake.noteOtherCoordinators()
         _ = send(Array(repeating: "GET k", count: 10), on: connection, cluster)
         #expect(shard.plane.inFlightCount == 4)
     }
@@ -59,10 +58,10 @@ import Testing
         let connection = try #require(cluster.connect(to: 1, loop: 0))
         let shard = try #require(cluster[1].process?.shards.first)
         let key = ObjectKey(Array("k".utf8))
-        let partition = shard.plane.scope.routing.partition(of: key)
-        shard.plane.scope.routing.open([partition])
+        let partition = shard.plane.context.routing.partition(of: key)
+        shard.plane.context.routing.open([partition])
         _ = send(["SET k first"], on: connection, cluster)
-        let isClosed = shard.plane.scope.routing.closeGap(of: partition, others: [])
+        let isClosed = shard.plane.context.routing.markVerified(of: partition, others: [])
         try #require(isClosed)
         _ = send(["SET k second"], on: connection, cluster)
         #expect(cluster.held(key, by: 1) == nil)
@@ -213,7 +212,7 @@ import Testing
                         operation: operation,
                         consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))))
         }
-        let ids = replica.plane.intake.forwards.flights.ids
+        let ids = replica.plane.coordination.intake.forwards.flights.ids
         try #require(ids.count == operations.count)
         let node = try #require(last(ids[0], replica))
         for id in ids.suffix(2) {
@@ -226,19 +225,19 @@ import Testing
         replica.answer(.forwarded(id: ids[0], reply: Array("_\r\n".utf8)), from: other.rawValue)
         let left = try #require(ids.dropFirst().first { request($0, replica) != nil })
         let name = ForwardLanes.Name(try #require(request(left, replica)))
-        let sent = try #require(replica.plane.intake.forwards.lanes[name]).sent
+        let sent = try #require(replica.plane.coordination.intake.forwards.lanes[name]).sent
         #expect(
             sent.map { request($0, replica)?.operation }
                 == operations.dropFirst().map { $0 })
     }
 
     private func request(_ id: UInt64, _ replica: borrowing Replica) -> Request? {
-        replica.plane.intake.forwards.flights.look(id) { $0?.arrival.request }
+        replica.plane.coordination.intake.forwards.flights.look(id) { $0?.arrival.request }
     }
 
     /// Whom it was sent to last.
     private func last(_ id: UInt64, _ replica: borrowing Replica) -> NodeNumber? {
-        replica.plane.intake.forwards.flights.look(id) { $0?.last?.node }
+        replica.plane.coordination.intake.forwards.flights.look(id) { $0?.last?.node }
     }
 
     // MARK: The parts

@@ -20,13 +20,13 @@ import Testing
         replica.openLinks()
         let position = Position(rawValue: key.position)
         let partition = replica.topology.partitioning.partition(of: position)
-        replica.apply(.gapsFound([replica.topology.partitioning.name(of: partition)]))
+        replica.apply(.unverifiedFound([replica.topology.partitioning.name(of: partition)]))
         return (replica, partition)
     }
 
     @Test func `it is closed by all other replicas, and by no fewer`() {
         let partition = PartitionID(rawValue: 3)
-        var gaps = Gaps()
+        var gaps = UnverifiedPartitions()
         #expect(!gaps.contains(partition))
         gaps.open(partition)
         gaps.noteEqual(node(2), partition)
@@ -48,7 +48,8 @@ import Testing
         #expect(replica.answers == [.refused(id: 4, .unreadable)])
         replica.request("k", r: 1, timeoutMs: 1000)
         #expect(replica.loads.isEmpty)
-        #expect(replica.replies == [] && replica.plane.intake.forwards.flights.count == 1)
+        #expect(
+            replica.replies == [] && replica.plane.coordination.intake.forwards.flights.count == 1)
     }
 
     @Test func `a read in flight does not count a replica that has become unverified`() throws {
@@ -59,7 +60,8 @@ import Testing
         replica.apply(.rolledBack)
         replica.agree(2)
         replica.agree(3)
-        #expect(replica.replies == [] && replica.plane.intake.forwards.flights.count == 1)
+        #expect(
+            replica.replies == [] && replica.plane.coordination.intake.forwards.flights.count == 1)
     }
 
     @Test func `what is written meanwhile is kept, and counts`() throws {

@@ -67,10 +67,10 @@ import Testing
         replica.openLinks()
         replica.request("k", .set([1], .plain), w: 2, timeoutMs: 1000)
         replica.load()
-        let first = replica.plane.intake.coordinator.writes.flights.ids
+        let first = replica.plane.coordination.intake.coordinator.writes.flights.ids
         replica.request("k", .set([2], .plain), w: 2, timeoutMs: 1000)
         replica.commit()
-        let ids = replica.plane.intake.coordinator.writes.flights.ids
+        let ids = replica.plane.coordination.intake.coordinator.writes.flights.ids
         let second = try #require(ids.first { !first.contains($0) })
         replica.answer(.wrote(id: second, isDurable: true), from: 2)
         try flush(&replica)
@@ -93,7 +93,7 @@ import Testing
         #expect(replica.repliesByClient[2] == [.bulk(Array(1...9))])
         #expect(
             replica.plane.writesInFlightCount
-                - replica.plane.intake.coordinator.writes.lingeringCount == 0
+                - replica.plane.coordination.intake.coordinator.writes.lingeringCount == 0
         )
     }
 

@@ -14,7 +14,7 @@ import Testing
     func `a run is later than all that its directory knows of`(wallMs: UInt64) {
         var random = SeededRandom(seed: 1)
         for usedMs in [UInt64(0), 4000, 900_000] {
-            let life = Life.begin(wallMs: wallMs, usedMs: usedMs, using: &random)
+            let life = Incarnation.begin(wallMs: wallMs, usedMs: usedMs, using: &random)
             #expect(life > usedMs)
             #expect(life < Actor.epochMsMax)
         }
@@ -23,7 +23,7 @@ import Testing
     @Test func `two runs from one state of a directory differ`() {
         var random = SeededRandom(seed: 1)
         let lives = (0..<100).map { _ in
-            Life.begin(wallMs: 1000, usedMs: 61_000, using: &random)
+            Incarnation.begin(wallMs: 1000, usedMs: 61_000, using: &random)
         }
         #expect(Set(lives).count == lives.count)
     }

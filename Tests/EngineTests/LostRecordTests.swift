@@ -41,7 +41,7 @@ import Testing
     @Test func `slots that are added during the walk do not end it early`() throws {
         let partitioning = try Replica().topology.partitioning
         var cache = ObjectCache(bytesMax: 1 << 20)
-        var doubtful = DoubtfulMemory()
+        var doubtful = StaleEntries()
         _ = cache.insert(key, Object(), writtenBatch: 0)
         doubtful.sweep(100, partitioning, &cache)
         doubtful.add(partitioning.partition(of: key.position), upTo: 1, cache)
@@ -63,7 +63,7 @@ import Testing
         replica.load()
         replica.commit()
         if isPinned { replica.request("k", r: 2, timeoutMs: 1000) }
-        replica.apply(.damageFound([partition], keys: []))
+        replica.apply(.corruptionFound([partition], keys: []))
         let wasCounted = scan(finding: [], &replica)
         try #require(wasCounted)
         if isPinned { replica.wait(ms: 50) }
@@ -73,7 +73,7 @@ import Testing
         let record = Record(key: RecordKey.head(of: key), value: replica.records[1])
         for _ in 0..<3 { _ = scan(finding: [record], &replica) }
         var expected = KeySum.zero
-        expected.replace(.none, with: Object.mark(of: record))
-        #expect(replica.plane.intake.coordinator.objects.trees[partition, nil]?.total == expected)
+        expected.replace(.none, with: Object.digest(of: record))
+        #expect(replica.plane.store.trees[partition, nil]?.total == expected)
     }
 }

@@ -72,7 +72,7 @@ import Testing
     @Test func `a greater n copies the keys of that keyspace only`() throws {
         try setFew(n: 4)
         #expect(copies("few:") == [4] && copies("usual:") == [3])
-        #expect(total(\.keysShed) == 0)
+        #expect(total(\.keysCleanedUp) == 0)
     }
 
     @Test func `a lesser n leaves nothing behind that could come back`() throws {

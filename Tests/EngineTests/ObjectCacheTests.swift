@@ -64,7 +64,7 @@ import Testing
         func isDoubtful(_ number: Int, _ partitions: [Int]) -> Bool {
             partitions.contains(partitioning.partition(of: key(number).position).index)
         }
-        var doubtful = DoubtfulMemory()
+        var doubtful = StaleEntries()
         doubtful.add(PartitionID(rawValue: 2), upTo: 4, cache)
         doubtful.sweep(150, partitioning, &cache)
         doubtful.add(PartitionID(rawValue: 5), upTo: 4, cache)

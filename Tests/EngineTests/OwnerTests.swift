@@ -13,10 +13,13 @@ import Testing
 @testable import MartletEngine
 @testable import MartletSimulator
 
-/// Each owner of a shard's state without a data plane: with a scope, and what it is handed.
+/// Each owner of a shard's state without a data plane: with a context, and what it is handed.
 @Suite struct OwnerTests {
-    private var scope: Scope
-    private var objects: ObjectStore
+    private var context: ShardContext
+    private var store: ReplicaStore
+    private var shared = CoordinationContext()
+    private var jobs = MaintenanceContext()
+    private let token = WaiterToken(owner: .coordination, number: 9)
     /// One that this node holds, with `peers`, and one that it does not.
     private let key: ObjectKey
     private let foreignKey: ObjectKey
@@ -35,9 +38,9 @@ import Testing
         key = try #require(held.first)
         foreignKey = try #require(keys.first { !held.contains($0) })
         peers = routing.others(of: routing.partition(of: key))
-        scope = Scope(settings, routing)
-        scope.now = Now(monotonicNs: 100_000_000_000, wallMs: 1000)
-        objects = ObjectStore(settings, topology.partitioning)
+        context = ShardContext(settings, routing)
+        context.now = Now(monotonicNs: 100_000_000_000, wallMs: 1000)
+        store = ReplicaStore(settings, topology.partitioning)
     }
 
     private enum Failure: Error { case unexpected }
@@ -46,7 +49,7 @@ import Testing
         let request = Request(
             origin: .client(1), key: key, operation: operation,
             consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))
-        return Arrival(request: request, atNs: scope.now.monotonicNs)
+        return Arrival(request: request, atNs: context.now.monotonicNs)
     }
 
     /// What another node has written.
@@ -60,143 +63,138 @@ import Testing
     }
 
     private var sent: [(to: NodeNumber, message: PeerMessage)] {
-        scope.effects.compactMap {
+        context.effects.compactMap {
             if case .send(let node, let message, _, _) = $0 { (node, message) } else { nil }
         }
     }
 
     private var replies: [Reply] {
-        scope.effects.compactMap { if case .reply(_, let reply, _) = $0 { reply } else { nil } }
+        context.effects.compactMap { if case .reply(_, let reply, _) = $0 { reply } else { nil } }
     }
 
     private var holdsOfAnswers: [Hold] {
-        scope.effects.compactMap { if case .answer(_, _, let hold) = $0 { hold } else { nil } }
+        context.effects.compactMap { if case .answer(_, _, let hold) = $0 { hold } else { nil } }
     }
 
-    /// Brings the key into memory, which the disk does not have, for so many that wait.
-    private mutating func load(waiters: Int = 1) throws -> (slot: Int, waiters: Int) {
-        for _ in 0..<waiters { _ = objects.park(.expiry, for: key, &scope) }
-        guard case .read(_, let token, _, _) = scope.effects.popLast(),
-            case .ready(let slot, let waiting) = objects.finishLoad(
-                token.number, .value(nil), &scope)
+    /// Brings the key into memory, which the disk does not have.
+    private mutating func load() throws -> CacheHandle {
+        _ = store.load(key, cells: .headOnly, for: LoadWaiter(token: token, sinceNs: 0), &context)
+        guard case .read(_, let read, _, _) = context.effects.popLast(),
+            case .loaded(let handle) = store.finishLoad(read.number, .value(nil), &context)?.outcome
         else { throw Failure.unexpected }
-        return (slot, waiting.count)
+        return handle
     }
 
     @Test func `the source of dots goes on under an actor only until its horizon moves`() {
-        var dots = DotSource(scope.settings, flushStamp: .zero)
+        var dots = DotSource(context.settings)
         var effects: [ShardEffect] = []
-        let first = dots.next(after: nil, seen: nil, scope.now, into: &effects)
-        let second = dots.next(after: first, seen: nil, scope.now, into: &effects)
+        let first = dots.next(after: nil, seen: nil, context.now, into: &effects)
+        let second = dots.next(after: first, seen: nil, context.now, into: &effects)
         #expect(second == Dot(actor: first.actor, counter: 2))
-        dots.moveHorizon(pastEpochMs: 0, hasForgotten: true, scope.now, into: &effects)
-        let third = dots.next(after: first, seen: nil, scope.now, into: &effects)
+        dots.moveHorizon(pastEpochMs: 0, hasForgotten: true, context.now, into: &effects)
+        let third = dots.next(after: first, seen: nil, context.now, into: &effects)
         #expect(third.actor.epochMs > first.actor.epochMs && third.counter == 1)
-    }
-
-    @Test mutating func `the store reads once for all who wait, and writes into the batch`() throws
-    {
-        let (slot, waiters) = try load(waiters: 3)
-        #expect(waiters == 3 && scope.effects.isEmpty)
-        let (record, _) = objects.write(.plain(.assign([1], deadline: .remove)), slot: slot, &scope)
-        guard case .write(.put(.objects, RecordKey.head(of: key), record)) = scope.effects.last
-        else { throw Failure.unexpected }
-        #expect(scope.batches.hasStores)
     }
 
     @Test mutating func `the coordinator of writes counts its own copy once it is durable`() throws
     {
         var writes = WriteCoordinator()
+        let handle = try load()
+        context.batches.noteStore()
         let write = writes.replicate(
-            record, .ok, arrival(.set([7], .plain), on: key), scope.routing.replicas(of: key),
-            PlaceSet(), slot: 0, isOverwrite: false, &scope)
+            record, .ok, arrival(.set([7], .plain), on: key), context.routing.replicas(of: key),
+            PlaceSet(), handle: handle, isOverwrite: false, &shared, &context)
         #expect(sent.map(\.to) == peers)
-        writes.settle(try #require(write).id, peers[0], isDurable: true, &scope)
-        scope.batches.noteWritten(1)
-        writes.settleOwnStores(&scope)
+        writes.settle(try #require(write).id, peers[0], isDurable: true, &shared, &context)
+        context.batches.noteWritten(context.batches.close() ?? 0)
+        writes.settleOwnStores(&shared, &context)
         #expect(replies == [])
-        scope.batches.noteDurable(1)
-        writes.settleOwnStores(&scope)
+        context.batches.noteDurable(1)
+        writes.settleOwnStores(&shared, &context)
         #expect(replies == [.ok])
     }
 
     @Test mutating func `the coordinator of reads asks another where one fails`() throws {
         var reads = ReadCoordinator()
-        for node in scope.routing.members { reads.open(node) }
-        let slot = try load().slot
+        for node in context.routing.members { reads.open(node) }
+        let handle = try load()
         _ = reads.start(
-            [arrival(.get, on: key)], [], slot: slot, scope.routing.replicas(of: key), &objects,
-            &scope)
+            [arrival(.get, on: key)], [], handle: handle, context.routing.replicas(of: key),
+            &shared, &store,
+            &context)
         try #require(sent.count == 1)
         let id = try #require(sent[0].message.requestID)
-        _ = reads.fail(id, sent[0].to, &objects, &scope)
+        _ = reads.fail(id, sent[0].to, &shared, &store, &context)
         try #require(sent.map(\.to).sorted() == peers.sorted())
-        let end = reads.settle(id, sent[1].to, &objects, &scope) { $0.takesSame(from: $1) }
+        let end = reads.settle(id, sent[1].to, &shared, &store, &context) { $0.takesSame(from: $1) }
         guard case .finished(isHeld: true) = end?.outcome else { throw Failure.unexpected }
         #expect(reads.requestCount == 0)
     }
 
     @Test mutating func `the coordinator of forwards passes a replica's answer on`() throws {
         var forwards = ForwardCoordinator()
-        for node in scope.routing.members {
+        for node in context.routing.members {
             forwards.open(node)
-            forwards.noteClock(node, remoteNs: 5, atNs: scope.now.monotonicNs)
+            forwards.noteClock(node, remoteNs: 5, atNs: context.now.monotonicNs)
         }
-        forwards.forward(arrival(.get, on: foreignKey).request, &scope)
+        forwards.forward(arrival(.get, on: foreignKey).request, &shared, &context)
         let (node, message) = try #require(sent.first)
-        #expect(scope.routing.primaries(of: scope.routing.partition(of: foreignKey)).contains(node))
-        forwards.finish(try #require(message.requestID), node, Array(":5\r\n".utf8), &scope)
+        #expect(
+            context.routing.primaries(of: context.routing.partition(of: foreignKey)).contains(node))
+        forwards.finish(
+            try #require(message.requestID), node, Array(":5\r\n".utf8), &shared, &context)
         #expect(replies == [.integer(5)])
         #expect(forwards.flights.count == 0)
     }
 
-    private mutating func keeperOfOneHint() -> HintKeeper {
-        var keeper = HintKeeper()
-        let asker = HintTask.Asker(link: LinkID(rawValue: 7), id: 9, wantsDurability: false)
-        keeper.carryOut(.keep(record: record, target: peers[1], for: asker), key, &scope)
-        return keeper
+    private mutating func keepHint() {
+        let receipt = HintTask.Receipt(token: token, wantsDurability: false, isLocalWrite: false)
+        store.hints.carryOut(.keep(record: record, target: peers[1], for: receipt), key, &context)
     }
 
-    @Test mutating func `the keeper of hints confirms one after its batch`() {
-        var keeper = keeperOfOneHint()
-        #expect(!keeper.keepsNothing(of: scope.routing.partition(of: key)))
-        scope.batches.noteWritten(1)
-        keeper.answerStored(&scope)
-        #expect(holdsOfAnswers == [])
-        scope.batches.noteDurable(1)
-        keeper.answerStored(&scope)
-        #expect(holdsOfAnswers.count == 1)
+    @Test mutating func `the hint store confirms a hint after its batch`() throws {
+        keepHint()
+        #expect(!store.hints.keepsNothing(of: context.routing.partition(of: key)))
+        context.batches.noteWritten(context.batches.close() ?? 0)
+        store.hints.answerStored(&context)
+        #expect(context.notices.pending == 0)
+        context.batches.noteDurable(1)
+        store.hints.answerStored(&context)
+        guard case .finished(token, .stored(isDurable: true)) = store.hints.reports.take(&context)
+        else { throw Failure.unexpected }
     }
 
     @Test mutating func `the deliverer of hints removes one when its target has it`() throws {
-        var (keeper, deliverer) = (keeperOfOneHint(), HintDeliverer())
+        var deliverer = HintDeliverer()
+        keepHint()
         var stored: [Record] = []
-        for case .write(.put(.hints, HintRecord.key(peers[1], key), let value)) in scope.effects {
+        for case .write(.put(.hints, HintRecord.key(peers[1], key), let value)) in context.effects {
             stored.append(Record(key: HintRecord.key(peers[1], key), value: value))
         }
-        scope.batches.noteWritten(scope.batches.close() ?? 0)
+        context.batches.noteWritten(context.batches.close() ?? 0)
         for _ in 0..<500 where sent.isEmpty {
-            scope.effects = []
-            scope.now.monotonicNs += 10_000_000
-            deliverer.tick(&keeper, &scope)
-            for case .scan(_, _, _, let token, _) in scope.effects {
-                deliverer.finishScan(token.number, .chunk(stored, next: nil), &keeper, &scope)
+            context.effects = []
+            context.now.monotonicNs += 10_000_000
+            deliverer.tick(&store, &context)
+            for case .scan(_, _, _, let token, _) in context.effects {
+                deliverer.finishScan(
+                    token.number, .chunk(stored, next: nil), &jobs, &store, &context)
             }
         }
         guard case (peers[1], .handoff(let id, let entries))? = sent.first else {
             throw Failure.unexpected
         }
-        #expect(entries.map(\.record) == [record] && scope.counters.hintsDelivered == 0)
-        deliverer.noteHandedOver(id, windowBytes: 1 << 20, [], &keeper, &scope)
-        #expect(scope.counters.hintsDelivered == 1)
+        #expect(entries.map(\.record) == [record] && context.counters.hintsDelivered == 0)
+        deliverer.noteHandedOver(id, windowBytes: 1 << 20, [], &jobs, &store, &context)
+        #expect(context.counters.hintsDelivered == 1)
     }
 
     @Test mutating func `the receiver of hints merges them, and answers after an fsync`() throws {
         var receiver = HintReceiver()
-        let slot = try load().slot
+        let handle = try load()
         let entries = [HandoffEntry(key: PeerKey(key), record: record)]
-        receiver.receive(9, entries, link: LinkID(rawValue: 7), &objects, &scope)
-        #expect(objects.copy(slot: slot).encoded() == record)
+        receiver.receive(9, entries, link: LinkID(rawValue: 7), &jobs, &store, &context)
+        #expect(store.copy(of: handle).encoded() == record)
         #expect(holdsOfAnswers == [Hold(batch: 1, isDurable: true)])
     }
 }

@@ -1,5 +1,6 @@
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletPlacement
@@ -156,32 +157,37 @@ import Testing
 
     /// What replicas confirm that hold the key no more counts for nothing; with the deliberate bug
     /// it does, and this would show it.
-    @Test(arguments: [DeliberateBug.none, .keepsOldReplicas])
-    func `a write does not count on who holds the key no more`(bug: DeliberateBug) throws {
-        var options = Cluster.Options()
-        options.nodes = 5
-        options.bug = bug
-        var replica = try Replica(options: options)
-        replica.openLinks()
-        let table = replica.topology.placement
-        let own = NodeNumber(rawValue: 1)
-        let partition = try #require(
-            table.partitioning.all.first { table.replicas(of: $0).contains(own) })
-        let key = try #require(
-            (0..<5000).lazy.map { "k\($0)" }.first {
-                table.partitioning.partition(of: ObjectKey(Array($0.utf8)).position) == partition
-            })
-        replica.request(key, .set([1], .plain), w: 2, timeoutMs: 1000)
-        replica.load()
-        replica.commit()
-        #expect(replica.replies == [])
-        let id = try #require(replica.plane.intake.coordinator.writes.flights.ids.first)
-        let earlier = table.replicas(of: partition).filter { $0 != own }
-        let others = replica.topology.members.map(\.number).filter {
-            !table.replicas(of: partition).contains($0)
+    @Test(arguments: [InjectedBug?.none, .keepsOldReplicas])
+    func `a write does not count on who holds the key no more`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            var options = Cluster.Options()
+            options.nodes = 5
+            var replica = try Replica(options: options)
+            replica.openLinks()
+            let table = replica.topology.placement
+            let own = NodeNumber(rawValue: 1)
+            let partition = try #require(
+                table.partitioning.all.first { table.replicas(of: $0).contains(own) })
+            let key = try #require(
+                (0..<5000).lazy.map { "k\($0)" }.first {
+                    table.partitioning.partition(of: ObjectKey(Array($0.utf8)).position)
+                        == partition
+                })
+            replica.request(key, .set([1], .plain), w: 2, timeoutMs: 1000)
+            replica.load()
+            replica.commit()
+            #expect(replica.replies == [])
+            let id = try #require(
+                replica.plane.coordination.intake.coordinator.writes.flights.ids.first)
+            let earlier = table.replicas(of: partition).filter { $0 != own }
+            let others = replica.topology.members.map(\.number).filter {
+                !table.replicas(of: partition).contains($0)
+            }
+            replica.apply(.topologyAdopted(replica.topology.giving(partition, to: [own] + others)))
+            for node in earlier {
+                replica.answer(.wrote(id: id, isDurable: true), from: node.rawValue)
+            }
+            #expect(replica.replies == [bug == .none ? ClientError.abandoned : .ok])
         }
-        replica.apply(.topologyAdopted(replica.topology.giving(partition, to: [own] + others)))
-        for node in earlier { replica.answer(.wrote(id: id, isDurable: true), from: node.rawValue) }
-        #expect(replica.replies == [bug == .none ? ClientError.abandoned : .ok])
     }
 }

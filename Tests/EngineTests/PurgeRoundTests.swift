@@ -1,6 +1,7 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
@@ -17,11 +18,11 @@ import Testing
     private static let keys = (0..<20).map { "k\($0)" }
 
     private func cluster(
-        _ bug: DeliberateBug = .none, _ change: (inout Cluster.Options) -> Void = { _ in }
+        _ change: (inout Cluster.Options) -> Void = { _ in }
     ) throws -> Cluster {
         var options = Cluster.Options()
         (options.comparesTrees, options.confirmsEpoch) = (true, true)
-        (options.purgeRestMs, options.driftMsMax, options.bug) = (500, 4000, bug)
+        (options.purgeRestMs, options.driftMsMax) = (500, 4000)
         change(&options)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
@@ -44,32 +45,34 @@ import Testing
     }
 
     private func setRest(ms: UInt64, _ cluster: Cluster) {
-        let event = ShardEvent.healingChanged(
+        let event = ShardEvent.maintenanceSettingsChanged(
             periodNs: 300_000_000_000, scrubNs: 1 << 60, purgeRestNs: ms * 1_000_000)
         for node in cluster.nodes { cluster.post(event, to: node.index, shard: 0) }
     }
 
     // MARK: The watermark
 
-    @Test(arguments: [DeliberateBug.none, .watermarkFollowsClock])
+    @Test(arguments: [InjectedBug?.none, .watermarkFollowsClock])
     func `an old directory brings nothing back that was written after a flush`(
-        bug: DeliberateBug
+        bug: InjectedBug?
     ) throws {
-        let cluster = try cluster(bug)
-        cluster.governance.flush(at: 1)
-        cluster.wait(ms: 300)
-        submit("SET", "v", cluster)
-        let copy = cluster[3].disk
-        submit("DEL", "", cluster)
-        cluster.wait(ms: 3000)
-        #expect(obstacles(1, cluster) == (bug == .none ? [.clock] : []))
-        cluster.wait(ms: 6000)
-        #expect(records(cluster) == [0, 0, 0])
-        cluster.stop(3)
-        cluster.putBack(3, to: copy)
-        cluster.start(3)
-        cluster.wait(ms: 15_000)
-        #expect(records(cluster) == (bug == .none ? [0, 0, 0] : [20, 20, 20]))
+        try injecting(bug) {
+            let cluster = try cluster()
+            cluster.governance.flush(at: 1)
+            cluster.wait(ms: 300)
+            submit("SET", "v", cluster)
+            let copy = cluster[3].disk
+            submit("DEL", "", cluster)
+            cluster.wait(ms: 3000)
+            #expect(obstacles(1, cluster) == (bug == .none ? [.clock] : []))
+            cluster.wait(ms: 6000)
+            #expect(records(cluster) == [0, 0, 0])
+            cluster.stop(3)
+            cluster.putBack(3, to: copy)
+            cluster.start(3)
+            cluster.wait(ms: 15_000)
+            #expect(records(cluster) == (bug == .none ? [0, 0, 0] : [20, 20, 20]))
+        }
     }
 
     /// The first replica only ever gets the tombstone, which has no timestamp.
@@ -81,7 +84,7 @@ import Testing
         let other = cluster.replicas(of: key("k"))[1]
         let aheadMs = cluster.now(other).wallMs + 3500
         let now = cluster.now(other)
-        _ = cluster[other].process?.shards[0].plane.scope.dots.accepts(
+        _ = cluster[other].process?.shards[0].plane.context.clock.accepts(
             Timestamp(wallMs: aheadMs), now)
         let ways = (1...3).map { Network.Way(from: other, to: $0) }
         for way in ways { cluster.network.rules[way] = .hold }
@@ -109,7 +112,7 @@ import Testing
         let (replicas, all) = (cluster.replicas(of: key("k")), cluster.partitioning.all)
         for _ in 0..<500 {
             // Comparisons close a gap.
-            cluster[replicas[nodes - 1]].process?.shards[0].plane.scope.routing.open(Array(all))
+            cluster[replicas[nodes - 1]].process?.shards[0].plane.context.routing.open(Array(all))
             cluster.wait(ms: 10)
         }
         #expect(records(cluster).allSatisfy { $0 == 1 })
@@ -123,7 +126,7 @@ import Testing
     func `a write after the purge does not fall under the old deadline`(
         command: String, isMerged: Bool
     ) throws {
-        let (cluster, kept) = try halfPurged(.none)
+        let (cluster, kept) = try halfPurged()
         try renew(command, cluster, kept, isMerged: isMerged)
         for node in 1...3 { #expect(cluster.ask("GET k", at: node) == .bulk("1")) }
         #expect(cluster.ask("PTTL k", at: kept) == .integer(-1))
@@ -132,14 +135,16 @@ import Testing
     }
 
     @Test func `the counter vanishes with a plain merge`() throws {
-        let (cluster, kept) = try halfPurged(.expiresUnseenIncrements)
-        try renew("INCR k", cluster, kept, isMerged: true)
-        #expect(cluster.ask("GET k", at: kept) == .null)
+        try injecting(.expiresUnseenIncrements) {
+            let (cluster, kept) = try halfPurged()
+            try renew("INCR k", cluster, kept, isMerged: true)
+            #expect(cluster.ask("GET k", at: kept) == .null)
+        }
     }
 
     /// Returns the replica that has not purged the key.
-    private func halfPurged(_ bug: DeliberateBug) throws -> (Cluster, Int) {
-        let cluster = try cluster(bug) { $0.weather.messageMs = 20 }
+    private func halfPurged() throws -> (Cluster, Int) {
+        let cluster = try cluster { $0.weather.messageMs = 20 }
         for command in ["SET k 5 PX 100", "INCR k"] {
             cluster.submit(command, at: 1)
             cluster.wait(ms: 40)

@@ -1,6 +1,7 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletRESP
@@ -17,11 +18,10 @@ import Testing
     private static let keys = (0..<40).map { "k\($0)" }
 
     /// Three nodes with deleted keys.
-    private func deleted(_ bug: DeliberateBug = .none) throws -> Cluster {
+    private func deleted() throws -> Cluster {
         var options = Cluster.Options()
         options.comparesTrees = true
         options.purgeRestMs = 500
-        options.bug = bug
         let cluster = try Cluster(options)
         cluster.wait(ms: 100)
         for command in ["SET", "DEL"] {
@@ -92,8 +92,8 @@ import Testing
         let node = NodeNumber(rawValue: 1)
         let settings = ShardSettings(
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        var scope = Scope(settings, Routing(node: node, topology))
-        var objects = ObjectStore(settings, topology.partitioning)
+        var context = ShardContext(settings, Routing(node: node, topology))
+        var store = ReplicaStore(settings, topology.partitioning)
         var object = Object()
         object.write(
             .assign([7], deadline: .remove),
@@ -118,17 +118,19 @@ import Testing
             (object, Object(), 20, Object()), (both, Object(), 20, later), (both, later, 20, later),
             (object, object, 20, object), (object, other, 20, other),
         ] as [(Object, Object, UInt64, Object)] {
-            let key = ObjectKey(Array("k\(scope.effects.count)".utf8))
-            _ = objects.park(.expiry, for: key, &scope)
+            let key = ObjectKey(Array("k\(context.effects.count)".utf8))
+            let waiter = LoadWaiter(token: WaiterToken(owner: .maintenance, number: 1), sinceNs: 0)
+            _ = store.load(key, cells: .headOnly, for: waiter, &context)
             var values = InlineFirst<[UInt8]?>()
             values.append(held.encoded())
-            guard case .read(_, let token, _, _) = scope.effects.last,
-                case .ready(let slot, _) = objects.finishLoad(
-                    token.number, .values(values), &scope)
+            guard case .read(_, let token, _, _) = context.effects.last,
+                case .loaded(let handle) = store.finishLoad(
+                    token.number, .values(values), &context)?.outcome
             else { throw Failure.notLoaded }
-            let isDone = objects.settlePast(slot: slot, cutMs: cutMs, theirs, [], &scope)
+            let isDone = store.catchUpWithPurge(
+                handle: handle, cutMs: cutMs, Delta(head: theirs), &context)
             #expect(isDone)
-            #expect(objects.copy(slot: slot) == left)
+            #expect(store.copy(of: handle) == left)
         }
     }
 
@@ -202,7 +204,7 @@ import Testing
         #expect((1...3).map(speaking) == [40, 40, 40])
         cluster.start(3)
         // Of its own partitions node 3 hears by a scrub.
-        let quick = ShardEvent.healingChanged(
+        let quick = ShardEvent.maintenanceSettingsChanged(
             periodNs: 1_000_000_000, scrubNs: 2_000_000_000, purgeRestNs: 2_000_000_000)
         cluster.post(quick, to: 3, shard: 0)
         cluster.wait(ms: 30_000)
@@ -218,7 +220,7 @@ import Testing
         cluster.wait(ms: 300)
         for index in 1...3 {
             cluster.post(
-                .healingChanged(
+                .maintenanceSettingsChanged(
                     periodNs: 1_000_000_000, scrubNs: 1 << 60, purgeRestNs: 86_400_000_000_000),
                 to: index, shard: 0)
         }
@@ -289,34 +291,35 @@ import Testing
 
     /// A directory from before the deletion is put back after the purge. Nobody else knows any more
     /// that its values were deleted.
-    @Test(arguments: [DeliberateBug.none, .mergesThePast])
-    func `a node on an old disk brings nothing back`(bug: DeliberateBug) throws {
-        var options = Cluster.Options()
-        options.comparesTrees = true
-        options.purgeRestMs = 500
-        options.confirmsEpoch = true
-        options.bug = bug
-        let cluster = try Cluster(options)
-        cluster.wait(ms: 3000)
-        for key in Self.keys { cluster.submit("SET \(key) v-\(key)", at: 1) }
-        cluster.wait(ms: 500)
-        #expect(held(by: 3, cluster) == Self.keys.count)
-        cluster.stop(3)
-        let backup = cluster[3].disk
-        cluster.start(3)
-        cluster.wait(ms: 3000)
-        for key in Self.keys { cluster.submit("DEL \(key)", at: 1) }
-        cluster.wait(ms: 20_000)
-        #expect((1...3).allSatisfy { held(by: $0, cluster) == 0 })
-        cluster.submit("SET k1 new", at: 2)
-        cluster.wait(ms: 100)
-        cluster.stop(3)
-        cluster.putBack(3, to: backup)
-        cluster.start(3)
-        cluster.wait(ms: 20_000)
-        let left = (1...3).map { held(by: $0, cluster) }
-        #expect(left == (bug == .none ? [1, 1, 1] : [40, 40, 40]))
-        let value = cluster.held(ObjectKey(Array("k1".utf8)), by: 3)?.visible(nowMs: 0)?.bytes
-        #expect(value == Array("new".utf8))
+    @Test(arguments: [InjectedBug?.none, .mergesThePast])
+    func `a node on an old disk brings nothing back`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            var options = Cluster.Options()
+            options.comparesTrees = true
+            options.purgeRestMs = 500
+            options.confirmsEpoch = true
+            let cluster = try Cluster(options)
+            cluster.wait(ms: 3000)
+            for key in Self.keys { cluster.submit("SET \(key) v-\(key)", at: 1) }
+            cluster.wait(ms: 500)
+            #expect(held(by: 3, cluster) == Self.keys.count)
+            cluster.stop(3)
+            let backup = cluster[3].disk
+            cluster.start(3)
+            cluster.wait(ms: 3000)
+            for key in Self.keys { cluster.submit("DEL \(key)", at: 1) }
+            cluster.wait(ms: 20_000)
+            #expect((1...3).allSatisfy { held(by: $0, cluster) == 0 })
+            cluster.submit("SET k1 new", at: 2)
+            cluster.wait(ms: 100)
+            cluster.stop(3)
+            cluster.putBack(3, to: backup)
+            cluster.start(3)
+            cluster.wait(ms: 20_000)
+            let left = (1...3).map { held(by: $0, cluster) }
+            #expect(left == (bug == .none ? [1, 1, 1] : [40, 40, 40]))
+            let value = cluster.held(ObjectKey(Array("k1".utf8)), by: 3)?.visible(nowMs: 0)?.bytes
+            #expect(value == Array("new".utf8))
+        }
     }
 }

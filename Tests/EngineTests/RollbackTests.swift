@@ -1,5 +1,6 @@
 import MartletConsensus
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletPlacement
@@ -15,13 +16,12 @@ import Testing
 @Suite struct RollbackTests {
     private static let keys = (0..<24).map { "k\($0)" }
 
-    private func makeCluster(nodes: Int, _ bug: DeliberateBug) throws -> Cluster {
+    private func makeCluster(nodes: Int) throws -> Cluster {
         var options = Cluster.Options()
         options.nodes = nodes
         options.comparesTrees = true
         options.confirmsEpoch = true
         options.purgeRestMs = 500
-        options.bug = bug
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         return cluster
@@ -67,8 +67,8 @@ import Testing
     }
 
     /// Three nodes that have purged the keys, and a backup of node 3 that has their values.
-    private func purged(_ bug: DeliberateBug) throws -> (Cluster, Disk) {
-        let cluster = try makeCluster(nodes: 3, bug)
+    private func purged() throws -> (Cluster, Disk) {
+        let cluster = try makeCluster(nodes: 3)
         run({ "SET \($0) v" }, at: 1, cluster)
         let backup = backUp(3, cluster)
         run({ "DEL \($0)" }, at: 1, cluster)
@@ -77,54 +77,58 @@ import Testing
         return (cluster, backup)
     }
 
-    @Test(arguments: [(DeliberateBug.none, true), (.none, false), (.trustsBeingAlone, true)])
+    @Test(arguments: [(InjectedBug?.none, true), (.none, false), (.trustsBeingAlone, true)])
     func `a former single node that starts first takes nothing from the others`(
-        bug: DeliberateBug, isNoticed: Bool
+        bug: InjectedBug?, isNoticed: Bool
     ) throws {
-        let cluster = try makeCluster(nodes: 1, bug)
-        cluster.submit("SET other 1", at: 1)
-        cluster.wait(ms: 100)
-        let backup = backUp(1, cluster)
-        try growToThree(cluster)
-        run({ "SET \($0) v" }, at: 2, cluster)
-        for node in 1...3 { cluster.stop(node) }
-        cluster.putBack(1, to: backup)
-        cluster[1].disk.facts.isRestored = isNoticed
-        cluster.start(1)
-        cluster.wait(ms: 2500)
-        run({ "SET {\($0)}gone 1" }, at: 1, cluster)
-        run({ "DEL {\($0)}gone" }, at: 1, cluster)
-        cluster.wait(ms: 5000)
-        #expect(cluster[1].disk.hasTombstones == (isNoticed && bug == .none))
-        for step in [cluster.start, cluster.stop, cluster.start] {
-            step(2)
-            cluster.wait(ms: 2000)
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 1)
+            cluster.submit("SET other 1", at: 1)
+            cluster.wait(ms: 100)
+            let backup = backUp(1, cluster)
+            try growToThree(cluster)
+            run({ "SET \($0) v" }, at: 2, cluster)
+            for node in 1...3 { cluster.stop(node) }
+            cluster.putBack(1, to: backup)
+            cluster[1].disk.facts.isRestored = isNoticed
+            cluster.start(1)
+            cluster.wait(ms: 2500)
+            run({ "SET {\($0)}gone 1" }, at: 1, cluster)
+            run({ "DEL {\($0)}gone" }, at: 1, cluster)
+            cluster.wait(ms: 5000)
+            #expect(cluster[1].disk.hasTombstones == (isNoticed && bug == .none))
+            for step in [cluster.start, cluster.stop, cluster.start] {
+                step(2)
+                cluster.wait(ms: 2000)
+            }
+            cluster.start(3)
+            cluster.wait(ms: 15_000)
+            #expect(values(cluster) == (bug == .none ? [24, 24, 24] : [0, 0, 0]))
+            #expect(bug != .none || cluster[1].disk.gaps.isEmpty)
         }
-        cluster.start(3)
-        cluster.wait(ms: 15_000)
-        #expect(values(cluster) == (bug == .none ? [24, 24, 24] : [0, 0, 0]))
-        #expect(bug != .none || cluster[1].disk.gaps.isEmpty)
     }
 
-    @Test(arguments: [DeliberateBug.none, .trustsOldPlacement])
-    func `a former single node brings no purged key back`(bug: DeliberateBug) throws {
-        let cluster = try makeCluster(nodes: 1, bug)
-        run({ "SET \($0) v" }, at: 1, cluster)
-        let backup = backUp(1, cluster)
-        try growToThree(cluster)
-        run({ "DEL \($0)" }, at: 2, cluster)
-        try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.records.isEmpty } }
-        cluster.stop(1)
-        cluster.putBack(1, to: backup)
-        cluster.start(1)
-        cluster.wait(ms: 15_000)
-        #expect((values(cluster) == [0, 0, 0]) == (bug == .none))
+    @Test(arguments: [InjectedBug?.none, .trustsOldPlacement])
+    func `a former single node brings no purged key back`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 1)
+            run({ "SET \($0) v" }, at: 1, cluster)
+            let backup = backUp(1, cluster)
+            try growToThree(cluster)
+            run({ "DEL \($0)" }, at: 2, cluster)
+            try wait(cluster) { cluster.nodes.allSatisfy { $0.disk.records.isEmpty } }
+            cluster.stop(1)
+            cluster.putBack(1, to: backup)
+            cluster.start(1)
+            cluster.wait(ms: 15_000)
+            #expect((values(cluster) == [0, 0, 0]) == (bug == .none))
+        }
     }
 
     @Test func `a former single node that has split its partitions exits when it meets the others`()
         throws
     {
-        let cluster = try makeCluster(nodes: 1, .none)
+        let cluster = try makeCluster(nodes: 1)
         run({ "SET \($0) v" }, at: 1, cluster)
         let backup = backUp(1, cluster)
         try growToThree(cluster)
@@ -142,7 +146,7 @@ import Testing
 
     /// Replicas compare keys by short digests, which are equal for one pair of states in 4,096.
     @Test func `no old increment returns into a key that was purged and created again`() throws {
-        let cluster = try makeCluster(nodes: 3, .none)
+        let cluster = try makeCluster(nodes: 3)
         let keys = (0..<10_000).map { "c\($0)" }
         func all(_ command: (String) -> String) {
             for key in keys { cluster.submit(command(key), at: 1) }
@@ -165,7 +169,7 @@ import Testing
     }
 
     @Test func `a restored single node that lets a member in is the cluster`() throws {
-        let cluster = try makeCluster(nodes: 1, .none)
+        let cluster = try makeCluster(nodes: 1)
         run({ "SET \($0) v" }, at: 1, cluster)
         cluster.stop(1)
         cluster.putBack(1, to: cluster[1].disk)
@@ -177,58 +181,66 @@ import Testing
         #expect(cluster[1].disk.gaps.isEmpty)
     }
 
-    @Test(arguments: [DeliberateBug.none, .trustsOldPlacement])
-    func `partitions given after the backup are not answered for`(bug: DeliberateBug) throws {
-        let cluster = try makeCluster(nodes: 4, bug)
-        cluster.submit("SET other 1", at: 1)
-        cluster.wait(ms: 100)
-        let backup = backUp(1, cluster)
-        cluster.governance.propose(.leave(cluster[4].description.id), at: 1)
-        try wait(cluster) {
-            (1...3).allSatisfy { cluster[$0].disk.facts.topology?.members.count == 3 }
+    @Test(arguments: [InjectedBug?.none, .trustsOldPlacement])
+    func `partitions given after the backup are not answered for`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 4)
+            cluster.submit("SET other 1", at: 1)
+            cluster.wait(ms: 100)
+            let backup = backUp(1, cluster)
+            cluster.governance.propose(.leave(cluster[4].description.id), at: 1)
+            try wait(cluster) {
+                (1...3).allSatisfy { cluster[$0].disk.facts.topology?.members.count == 3 }
+            }
+            cluster.stop(4)
+            cluster.stop(3)
+            run({ "SET \($0) v" }, at: 1, cluster)
+            for node in 1...2 { cluster.stop(node) }
+            cluster.putBack(1, to: backup)
+            for node in [1, 3] { cluster.start(node) }
+            cluster.wait(ms: 5000)
+            let reads = Self.keys.map { cluster.submit("GET \($0)", at: 3) }
+            cluster.wait(ms: 2000)
+            #expect(reads.contains { cluster.clients[$0].reply == .null } == (bug != .none))
+            cluster.start(2)
+            try wait(cluster) { values(cluster) == [24, 24, 24] && cluster[1].disk.gaps.isEmpty }
         }
-        cluster.stop(4)
-        cluster.stop(3)
-        run({ "SET \($0) v" }, at: 1, cluster)
-        for node in 1...2 { cluster.stop(node) }
-        cluster.putBack(1, to: backup)
-        for node in [1, 3] { cluster.start(node) }
-        cluster.wait(ms: 5000)
-        let reads = Self.keys.map { cluster.submit("GET \($0)", at: 3) }
-        cluster.wait(ms: 2000)
-        #expect(reads.contains { cluster.clients[$0].reply == .null } == (bug != .none))
-        cluster.start(2)
-        try wait(cluster) { values(cluster) == [24, 24, 24] && cluster[1].disk.gaps.isEmpty }
     }
 
-    @Test(arguments: [DeliberateBug.none, .stopsAskingForCuts])
-    func `an unnoticed old disk that starts first brings nothing back`(bug: DeliberateBug) throws {
-        let (cluster, backup) = try purged(bug)
-        let facts = cluster[3].disk.facts
-        cluster[3].disk = backup
-        cluster[3].disk.facts = facts
-        cluster.start(3)
-        cluster.wait(ms: 3000)
-        for node in 1...2 { cluster.start(node) }
-        cluster.wait(ms: 15_000)
-        #expect(values(cluster) == (bug == .none ? [0, 0, 0] : [24, 24, 24]))
+    @Test(arguments: [InjectedBug?.none, .stopsAskingForCuts])
+    func `an unnoticed old disk that starts first brings nothing back`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let (cluster, backup) = try purged()
+            let facts = cluster[3].disk.facts
+            cluster[3].disk = backup
+            cluster[3].disk.facts = facts
+            cluster.start(3)
+            cluster.wait(ms: 3000)
+            for node in 1...2 { cluster.start(node) }
+            cluster.wait(ms: 15_000)
+            #expect(values(cluster) == (bug == .none ? [0, 0, 0] : [24, 24, 24]))
+        }
     }
 
-    @Test(arguments: [DeliberateBug.none, .takesUnreadableForKept])
-    func `a key that one replica cannot read is judged by another`(bug: DeliberateBug) throws {
-        let (cluster, backup) = try purged(bug)
-        for (place, key) in Self.keys.enumerated() {
-            cluster[1 + place % 2].disk.tamper(ObjectKey(Array(key.utf8))) { $0 = Disk.lostInBlock }
+    @Test(arguments: [InjectedBug?.none, .takesUnreadableForKept])
+    func `a key that one replica cannot read is judged by another`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let (cluster, backup) = try purged()
+            for (place, key) in Self.keys.enumerated() {
+                cluster[1 + place % 2].disk.tamper(ObjectKey(Array(key.utf8))) {
+                    $0 = Disk.lostInBlock
+                }
+            }
+            cluster.putBack(3, to: backup)
+            for node in 1...3 { cluster.start(node) }
+            cluster.wait(ms: 20_000)
+            #expect((values(cluster)[2] == 0) == (bug == .none))
+            #expect(bug != .none || cluster[3].disk.gaps.isEmpty)
         }
-        cluster.putBack(3, to: backup)
-        for node in 1...3 { cluster.start(node) }
-        cluster.wait(ms: 20_000)
-        #expect((values(cluster)[2] == 0) == (bug == .none))
-        #expect(bug != .none || cluster[3].disk.gaps.isEmpty)
     }
 
     @Test func `a founder whose log was salvaged waits for the members that it forgot`() throws {
-        let cluster = try makeCluster(nodes: 1, .none)
+        let cluster = try makeCluster(nodes: 1)
         var salvaged = cluster[1].disk.facts.consensus
         try growToThree(cluster)
         for node in 1...3 { cluster.stop(node) }
@@ -244,7 +256,7 @@ import Testing
     }
 
     @Test func `the last copy is read before the other replicas drop theirs`() throws {
-        let cluster = try makeCluster(nodes: 3, .none)
+        let cluster = try makeCluster(nodes: 3)
         run({ "SET \($0) v" }, at: 1, cluster)
         cluster.stop(1)
         for key in Self.keys {
@@ -262,7 +274,7 @@ import Testing
     }
 
     @Test func `two replicas that missed a purge are not held up by a corrupt third`() throws {
-        let cluster = try makeCluster(nodes: 3, .none)
+        let cluster = try makeCluster(nodes: 3)
         for command in ["SET {t}live v", "SET {t}dead v", "DEL {t}dead"] {
             cluster.submit(command, at: 1)
             cluster.wait(ms: 50)
@@ -285,7 +297,7 @@ import Testing
     }
 
     @Test func `a key that no other replica can read keeps its partition unverified`() throws {
-        let (cluster, backup) = try purged(.none)
+        let (cluster, backup) = try purged()
         let key = ObjectKey(Array("k1".utf8))
         for node in 1...2 { cluster[node].disk.tamper(key) { $0 = Disk.lostInBlock } }
         cluster.putBack(3, to: backup)

@@ -22,7 +22,7 @@ import Testing
     /// The names at whose positions the first page would read.
     private func read(_ cluster: Cluster, recordsMax: Int = 100) -> [String] {
         let scan = KeyScan(positions: Self.ring, recordsMax: recordsMax)
-        let parts = cluster[1].process?.shards.map { $0.plane.healing.skips(of: scan) } ?? []
+        let parts = cluster[1].process?.shards.map { $0.plane.skips(of: scan) } ?? []
         let ranges = ScanSkips(joining: parts).remainder(of: Self.ring)
         return Self.names.filter { name in
             let position = Position(of: Array(name.utf8))

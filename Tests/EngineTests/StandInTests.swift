@@ -161,13 +161,13 @@ import Testing
         let first = ObjectKey(Array("first".utf8))
         var known = CausalContext()
         known.insert(Dot(actor: actor, counter: 1))
-        var dots = StandInDots(usedMs: 50)
+        var dots = FallbackDots(usedMs: 50)
         #expect(dots.freshEpochMs(of: first) == 51)
         dots.note(Dot(actor: actor, counter: 1), of: first, reachedMs: 100)
         #expect(dots.latest(of: first, in: known)?.counter == 1)
         #expect(dots.latest(of: first, in: CausalContext()) == nil)
         #expect(dots.freshEpochMs(of: first) == 101)
-        for index in 0..<StandInDots.countMax {
+        for index in 0..<FallbackDots.countMax {
             let key = ObjectKey(Array("\(index)".utf8))
             dots.note(Dot(actor: actor, counter: 1), of: key, reachedMs: 300)
         }

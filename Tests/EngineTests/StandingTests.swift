@@ -65,7 +65,7 @@ import Testing
                 !topology.placement.replicas(of: $0).contains(NodeNumber(rawValue: 1))
             })
         func isDropped(_ replica: Replica) -> Bool {
-            replica.plane.intake.coordinator.objects.trees[other, nil] != nil
+            replica.plane.store.trees[other, nil] != nil
         }
         replica.find(
             Array(repeating: SumTree(isKnown: false), count: topology.partitioning.count))

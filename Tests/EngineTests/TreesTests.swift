@@ -15,15 +15,16 @@ import Testing
 @Suite struct TreesTests {
     /// The chunk that is asked for next; nil when nothing is.
     private func nextScan(
-        _ trees: inout Trees, _ scope: inout Scope
+        _ trees: inout Trees, _ context: inout ShardContext
     ) -> (from: [UInt8], token: UInt64)? {
-        scope.effects = []
+        context.effects = []
         // Some partitions are looked at in each tick.
-        for _ in 0..<scope.routing.partitioning.count {
-            scope.now.monotonicNs += 1_000_000_000
+        for _ in 0..<context.routing.partitioning.count {
+            context.now.monotonicNs += 1_000_000_000
             var wakeNs = UInt64.max
-            trees.tick(&wakeNs, &scope)
-            if case .scan(let from, _, _, let token, _) = scope.effects.last {
+            var scans = RangeScans()
+            trees.tick(&wakeNs, &scans, &context)
+            if case .scan(let from, _, _, let token, _) = context.effects.last {
                 return (from, token.number)
             }
         }
@@ -38,8 +39,8 @@ import Testing
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
         settings.treeScaleMax = 1
         settings.leafKeysMax = 0
-        var scope = Scope(settings, Routing(node: node, topology))
-        scope.now = Now(monotonicNs: 1, wallMs: 1)
+        var context = ShardContext(settings, Routing(node: node, topology))
+        context.now = Now(monotonicNs: 1, wallMs: 1)
         let partitioning = topology.partitioning
         var trees = Trees(partitioning, loop: 0, loops: 1)
         let partition = PartitionID(rawValue: 3)
@@ -54,17 +55,18 @@ import Testing
             dot: Dot(actor: Actor(node: node, epochMs: 1), counter: 1),
             stamp: Timestamp(rawValue: 1), nowMs: 0)
         let records = names.map { Record(key: $0, value: object.encoded()) }
-        let marks = records.map(Object.mark(of:))
+        let marks = records.map(Object.digest(of:))
         for index in 0..<4 {
             trees.note(positions[index], names[index], from: .none, to: marks[index])
         }
-        let first = try #require(nextScan(&trees, &scope))
-        #expect(trees.finishScan(first.token, .chunk(Array(records[..<2]), next: names[2]), &scope))
+        let first = try #require(nextScan(&trees, &context))
+        #expect(
+            trees.finishScan(first.token, .chunk(Array(records[..<2]), next: names[2]), &context))
         let changed = KeyMark(value: 77, isTombstone: false)
         trees.note(positions[1], names[1], from: marks[1], to: changed)
-        let second = try #require(nextScan(&trees, &scope))
+        let second = try #require(nextScan(&trees, &context))
         trees.note(positions[3], names[3], from: marks[3], to: changed)
-        #expect(trees.finishScan(second.token, .chunk(Array(records[2...]), next: nil), &scope))
+        #expect(trees.finishScan(second.token, .chunk(Array(records[2...]), next: nil), &context))
         let tree = try #require(trees[partition])
         #expect(tree.scale == 1)
         #expect(
@@ -79,8 +81,8 @@ import Testing
         let node = NodeNumber(rawValue: 1)
         let settings = ShardSettings(
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        var scope = Scope(settings, Routing(node: node, topology))
-        scope.now = Now(monotonicNs: 1, wallMs: 1)
+        var context = ShardContext(settings, Routing(node: node, topology))
+        context.now = Now(monotonicNs: 1, wallMs: 1)
         var trees = Trees(topology.partitioning, loop: 0, loops: 1)
         let partition = PartitionID(rawValue: 3)
         let first = topology.partitioning.positions(of: partition).lowerBound
@@ -89,13 +91,14 @@ import Testing
         let chunks = 50
         var scans = 0
         while trees[partition] == nil, scans < 10 * chunks {
-            let scan = try #require(nextScan(&trees, &scope))
+            let scan = try #require(nextScan(&trees, &context))
             scans += 1
             let place = scans % chunks
             let next = RecordKey.first(at: Position(rawValue: first.rawValue + UInt64(place)))
             #expect(!next.lexicographicallyPrecedes(scan.from) || place == 0)
             if scans < chunks { trees.doubt(first) }
-            #expect(trees.finishScan(scan.token, .chunk([], next: place == 0 ? nil : next), &scope))
+            #expect(
+                trees.finishScan(scan.token, .chunk([], next: place == 0 ? nil : next), &context))
         }
         #expect(scans == 2 * chunks)
     }

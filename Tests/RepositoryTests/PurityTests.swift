@@ -3,7 +3,8 @@ import Testing
 /// Pure targets take time, randomness and storage as arguments: that is what lets a whole cluster
 /// run on one thread, from one seed, and do the same again.
 @Suite struct PurityTests {
-    private static let pure = LayerTable().pure
+    /// Injection keeps the bug of a simulated run in a task-local value, behind an atomic flag.
+    private static let pure = LayerTable().pure.filter { $0 != "Injection" }
     /// What decides in the client library is pure, too, though it is no target of its own.
     private static let files = Repository.sources.filter {
         pure.contains($0.target) || $0.path.hasPrefix("Sources/MartletClient/Core/")

@@ -1,4 +1,5 @@
 import MartletConsensus
+import MartletControlPlane
 import MartletEngine
 import MartletEssentials
 import MartletMembership

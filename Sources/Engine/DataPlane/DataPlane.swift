@@ -4,12 +4,10 @@ internal import MartletPlacement
 internal import MartletRESP
 public import MartletRecords
 
-/// All that happens to the keys of one shard: coordinating clients' commands, answering peers as a
-/// replica, and the objects in memory.
+/// One shard: owns the store and the two parts above it, and dispatches events to them.
 ///
-/// The state has owners, each of which is built alone in a test. What is left here is the switch,
-/// who gets an event, and the order in which they are asked. They are handed what they share
-/// (`Scope`), and what one leaves to another comes back as its result, or as an `Errand`.
+/// The store and the `ShardContext` are passed down with each call. `Coordination` and `Maintenance`
+/// do not know each other: what one leaves for later comes back here through its `Outbox`.
 ///
 /// Ordering contract: effects are carried out in order; a `reply`, `send` or `answer` leaves when
 /// what it holds for has happened to its batch, and not before. After every pass of its loop the
@@ -23,139 +21,117 @@ public import MartletRecords
 /// Confined to its shard's loop.
 public struct DataPlane: Sendable {
     /// How often `ticked` is due, in ms: the grain of time-outs.
-    public static let tickMs: UInt64 = 10
+    public static let tickMs = ShardContext.tickMs
 
-    var scope: Scope
-    var intake: Intake
-    var keeper = HintKeeper()
-    var deliverer = HintDeliverer()
-    var receiver = HintReceiver()
-    var rescues = Rescues()
-    var inquiries = KeyInquiries()
+    var context: ShardContext
+    var store: ReplicaStore
+    var coordination: Coordination
+    var maintenance = Maintenance()
     var early = EarlyMessages()
-    var healer = Healer()
-    var mover = Mover()
 
     public init(settings: ShardSettings, topology: Topology) {
-        scope = Scope(settings, Routing(node: settings.node, topology))
-        intake = Intake(settings, topology.partitioning)
+        context = ShardContext(settings, Routing(node: settings.node, topology))
+        store = ReplicaStore(settings, topology.partitioning)
+        coordination = Coordination(context)
     }
 
     /// Takes note of `event` and appends what is to be done to `effects`, in order.
     public mutating func apply(
         _ event: consuming ShardEvent, now: Now, into effects: inout [ShardEffect]
     ) {
-        scope.now = now
-        swap(&scope.effects, &effects)
-        defer { swap(&scope.effects, &effects) }
+        context.now = now
+        swap(&context.effects, &effects)
+        defer { swap(&context.effects, &effects) }
         switch consume event {
-        case .requested(let request): intake.admit(request, &keeper, &scope)
+        case .requested(let request): coordination.admit(request, &store, &context)
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
-        case .scanned(let token, let outcome): finishScan(token, outcome)
-        case .bulkDone(let result): mover.finish(result, &intake.coordinator.objects, &scope)
+        case .scanned(let token, let outcome):
+            maintenance.finishScan(token, outcome, &store, &context)
+        case .bulkDone(let result): maintenance.finishBulk(result, &store, &context)
         case .written(let batch):
-            scope.batches.noteWritten(batch)
-            intake.coordinator.objects.noteWritten(batch)
+            context.batches.noteWritten(batch)
+            store.noteWritten(batch)
             settleStored()
         case .durable(let batch):
-            scope.batches.noteDurable(batch)
+            context.batches.noteDurable(batch)
             settleStored()
         case .clockHeard(let node, let remoteNs, let atNs):
-            intake.noteClock(node, remoteNs: remoteNs, atNs: atNs)
+            coordination.noteClock(of: node, remoteNs: remoteNs, atNs: atNs)
         case .linkOpened(let node):
-            scope.routing.setReachable(node, true)
-            intake.open(node, &scope)
-            hurry(to: node)
-        case .compareNow(let choice): healer.compareNow(choice, now.monotonicNs)
-        case .knowsTrees(let node, let shards): healer.meet(node, shards)
+            context.routing.setReachable(node, true)
+            coordination.noteLinkOpened(to: node, &context)
+            maintenance.noteReachable(node, &store, &context)
+        case .compareNow(let choice): maintenance.compareNow(choice, now)
+        case .knowsTrees(let node, let shards): maintenance.noteSupportsTrees(node, shards: shards)
         case .linkClosed(let node):
-            scope.routing.setReachable(node, false)
-            healer.close(node)
-            intake.close(node)
+            context.routing.setReachable(node, false)
+            maintenance.noteLinkClosed(to: node)
+            coordination.noteLinkClosed(to: node)
             giveUp(on: node)
         case .peerJudged(let node, let liveness): judge(node, liveness)
         case .topologyAdopted(let topology): adopt(topology)
         case .suspended(let reason): suspend(reason)
         case .forgotten(let upToMs):
-            scope.dots.moveHorizon(
-                pastEpochMs: upToMs, hasForgotten: true, now, into: &scope.effects)
-        case .leaving: intake.isLeaving = true
-        case .peerDraining(let node): scope.routing.setReachable(node, false)
-        case .writesHeld(let areHeld): intake.holdWrites(areHeld, &scope)
-        case .epochCeilingRaised(let ceilingMs): scope.dots.raiseCeiling(to: ceilingMs)
-        case .spaceChanged(let isLow): scope.isSpaceLow = isLow
-        case .diskJudged(let bytes): intake.noteDisk(storingMax: bytes, &scope)
-        case .clockJudged(let judgement): intake.judge(judgement, &scope)
+            store.dots.moveHorizon(
+                pastEpochMs: upToMs, hasForgotten: true, now, into: &context.effects)
+        case .leaving: coordination.noteLeaving()
+        case .peerDraining(let node): context.routing.setReachable(node, false)
+        case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
+        case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
+        case .spaceChanged(let isLow): context.isSpaceLow = isLow
+        case .diskJudged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
+        case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):
-            scope.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
+            context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
         case .descriptionWanted(let key, let token, let timeoutMs):
-            describe(key, token: token, timeoutMs: timeoutMs)
-        case .expiryFound(let key): serve(.expiry, on: key)
+            maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
+        case .expiryFound(let key): maintenance.expire(key, &store, &context)
         case .counted(let partition, let found):
-            intake.coordinator.objects.recount(partition, found, &scope)
-        case .hintsFound(let accounts): keeper.start(with: accounts, &scope)
-        case .treesFound(let trees): healer.start(with: trees, &intake.coordinator.objects, &scope)
-        case .gapsFound(let names): healer.openGaps(names, &intake.coordinator.objects, &scope)
-        case .rolledBack: healer.noteRollback(&intake.coordinator.objects, &scope)
-        case .damageFound(let partitions, let keys):
-            intake.coordinator.objects.trees.each { for one in partitions { $0.lookOver(one) } }
-            for key in keys { intake.coordinator.objects.restore(key, &scope) }
-        case .healingChanged(let periodNs, let scrubNs, let purgeRestNs):
-            healer.configure(periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &scope)
+            store.recount(partition, found, &context)
+        case .hintsFound(let accounts): store.hints.start(with: accounts, &context)
+        case .treesFound(let trees): maintenance.start(with: trees, &store, &context)
+        case .unverifiedFound(let names): maintenance.noteUnverified(names, &store, &context)
+        case .rolledBack: maintenance.noteRollback(&store, &context)
+        case .corruptionFound(let partitions, let keys):
+            maintenance.noteCorruption(in: partitions, keys: keys, &store, &context)
+        case .maintenanceSettingsChanged(let periodNs, let scrubNs, let purgeRestNs):
+            maintenance.configure(
+                periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &context)
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
-            (scope.settings.hintBytesMax, scope.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
+            (context.settings.hintBytesMax, context.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
         case .ticked: tick()
         }
-        if !scope.errands.isEmpty || intake.transactions.isDue { finishErrands() }
-    }
-
-    private mutating func finishScan(_ token: ReadToken, _ outcome: ScanOutcome) {
-        if token.family != .objects {
-            deliverer.finishScan(token.number, outcome, &keeper, &scope)
-        } else if !mover.finishScan(token.number, outcome, &intake.coordinator.objects, &scope) {
-            healer.finishScan(token.number, outcome, &intake.coordinator.objects, &scope)
-        }
-    }
-
-    /// A batch is as safe now as some wait for.
-    private mutating func settleStored() {
-        intake.coordinator.settleOwnStores(&scope)
-        keeper.answerStored(&scope)
-        healer.settleStored(&scope)
+        if context.notices.pending > 0 || coordination.isTransactionDue { deliverNotices() }
     }
 
     // MARK: Time
 
     private mutating func tick() {
-        let nowNs = scope.now.monotonicNs
-        healer.verify(intake.standing, intake.coordinator.objects.trees, &scope)
-        intake.tick(&scope)
-        scope.pacer.tick(nowNs: nowNs)
-        scope.work.tick(nowNs: nowNs)
-        for waiter in intake.coordinator.objects.takeLate(nowNs: nowNs) { giveUp(waiter) }
+        let nowNs = context.now.monotonicNs
+        context.pacer.tick(nowNs: nowNs)
+        context.work.tick(nowNs: nowNs)
+        maintenance.verify(&store, &context)
+        coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {
-            act(on: one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)
+            dispatch(one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)
         }
-        intake.endDue(&scope)
-        finishErrands()
-        keeper.retryLoads(&scope)
-        receiver.tick(&intake.coordinator.objects, &scope)
-        deliverer.tick(&keeper, &scope)
-        healer.tick(keeper, &intake.coordinator, &scope)
-        intake.goOnWithHeavyWork(&keeper, &scope)
-        inquiries.tick(&scope)
-        mover.tick(isConfirmed: intake.standing.isConfirmed, &intake.coordinator.objects, &scope)
-        while let rescue = rescues.popDue(&scope) { finish(rescue) }
+        store.settleMemory(&context)
+        coordination.tickRequests(&store, &context)
+        deliverNotices()
+        store.hints.retryLoads(&context)
+        maintenance.tick(coordination, &store, &context)
+        coordination.resumeHeavyWork(&store, &context)
+        maintenance.finishTick(&store, &context)
     }
 
     /// The shard's loop has done a pass.
     public mutating func notePass(ns: UInt64, now: Now) {
-        scope.pass += 1
-        scope.work.beginPass()
-        scope.pacer.notePass(ns: ns)
-        intake.notePass(ns: ns, now: now)
+        context.pass += 1
+        context.work.beginPass()
+        context.pacer.notePass(ns: ns)
+        coordination.notePass(ns: ns, now: now)
     }
 
     /// Ends a pass: returns the number of the batch that this pass's stores form, or nil without
@@ -163,85 +139,22 @@ public struct DataPlane: Sendable {
     ///
     /// - Parameter add: gets what the batch has beside the `write`s of this pass.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
-        let isLate = scope.bug == .treesComeLate && scope.batches.open % 2 == 0
-        if scope.batches.hasStores, !isLate {
-            intake.coordinator.objects.trees.each { $0.close(into: add) }
-        }
-        if scope.batches.hasStores, let change = scope.markStamps() { add(change) }
-        return scope.batches.close()
+        if context.batches.hasStores { store.finishBatch(adding: add, &context) }
+        return context.batches.close()
     }
 
     // MARK: Peers that come and go
 
     private mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
-        scope.routing.judge(node, liveness)
+        context.routing.judge(node, liveness)
         // A process that stands still closes no connection.
         if liveness == .dead { giveUp(on: node) }
-        if liveness == .alive { hurry(to: node) }
+        if liveness == .alive { maintenance.noteReachable(node, &store, &context) }
     }
 
-    /// The node can be reached again: it may have missed something.
-    private mutating func hurry(to node: NodeNumber) {
-        deliverer.hurry(to: node)
-        healer.hurry(to: node, intake.coordinator.objects.trees, &scope)
-    }
-
-    /// Nobody waits for answers of a node that cannot be reached any more.
     private mutating func giveUp(on node: NodeNumber) {
-        intake.giveUp(on: node, &scope)
-        deliverer.noteLost(node, &scope)
-        healer.noteLost(node, &scope)
-        mover.noteLost(node, scope)
-        inquiries.noteLost(node, &scope)
-        for rescue in rescues.noteLost(node) { finish(rescue) }
+        coordination.noteLost(node, &store, &context)
+        maintenance.noteLost(node, &store, &context)
     }
 
-    // MARK: Errands
-
-    /// Brings to their owners what others have left for them, and goes on with transactions.
-    private mutating func finishErrands() {
-        while true {
-            var index = 0
-            while index < scope.errands.count {
-                carryOut(scope.errands[index])
-                index += 1
-            }
-            if index > 0 { scope.errands.removeAll(keepingCapacity: index < 4096) }
-            let wasDue = intake.goOnWithTransactions(&keeper, &scope)
-            guard wasDue || !scope.errands.isEmpty else { return }
-        }
-    }
-
-    private mutating func carryOut(_ errand: Errand) {
-        switch errand {
-        case .hint(let task, let key): keeper.carryOut(task, key, &scope)
-        case .ownHintStored(let id, let isDurable):
-            intake.coordinator.noteWritten(id, by: scope.routing.node, isDurable: isDurable, &scope)
-        case .ownHintRefused(let id):
-            intake.coordinator.failWrite(id, scope.routing.node, &scope)
-        case .takeOwnHints(let id, let entries):
-            receiver.receive(id, entries, link: nil, &intake.coordinator.objects, &scope)
-        case .ownHintsAnswered(let answer): noteAnswer(answer, from: scope.routing.node)
-        case .hintsKnown(let key, let token): goOnAsStandIn(key, token: token)
-        case .hintsUnknown(let key, let token, let refusal):
-            let waiting = intake.coordinator.objects.takeWaiting(forHintsOf: key, token: token)
-            for waiter in waiting ?? [] {
-                scope.counters.overloads += 1
-                turnAway(waiter.event, ClientError.tooManyReads, refusal)
-            }
-        case .hintsTold(let id, let kept):
-            inquiries.note(id, scope.routing.node, hints: kept, &scope)
-        case .healing(let errand):
-            healer.carryOut(errand, &keeper, &intake.coordinator.objects, &scope)
-        case .gapsOpened(let partitions):
-            intake.resume(interrupt(scope.routing.change(of: partitions)), &keeper, &scope)
-        case .restore(let key): intake.coordinator.objects.restore(key, &scope)
-        case .settleStamps(let key): intake.coordinator.objects.settleStamps(of: key, &scope)
-        case .begin(let request): intake.begin(request, &keeper, &scope)
-        case .admit(let request): intake.admit(request, &keeper, &scope)
-        case .putBack(let arrivals): intake.putBack(arrivals, &scope)
-        case .partAnswered(let slot, let number, let reply, let hold):
-            intake.notePart(slot, number, reply, after: hold)
-        }
-    }
 }

@@ -20,11 +20,10 @@ public enum ShardEvent: Sendable {
     /// Every batch up to this number is past an fsync.
     case durable(UInt64)
     case linkOpened(NodeNumber)
-    /// The node, which has so many loops, knows questions about trees: builds before them close a
-    /// connection on which one comes.
+    /// The node, which has this many shards, understands Merkle tree requests. Older builds close
+    /// the connection on one.
     case knowsTrees(NodeNumber, shards: Int)
-    /// What the monotonic clock of the node showed, in a frame that came on the connection that
-    /// we opened to it and was here at `atNs` by our own: read then or later, not earlier.
+    /// A reading of the node's monotonic clock, received no later than `atNs` by ours.
     case clockHeard(NodeNumber, remoteNs: UInt64, atNs: UInt64)
     case linkClosed(NodeNumber)
     /// The failure detector has another opinion of the node.
@@ -34,7 +33,7 @@ public enum ShardEvent: Sendable {
     case suspended(String)
     /// Dots of this node up to this epoch may be forgotten: none of them is continued.
     case forgotten(upToMs: UInt64)
-    /// The node will end in a moment: commands of others are refused, which go elsewhere.
+    /// This node is about to stop, and refuses forwarded commands.
     case leaving
     /// The node is shutting down. It answers what it was sent, and is sent nothing more until a new
     /// connection to it opens.
@@ -54,7 +53,7 @@ public enum ShardEvent: Sendable {
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionWanted(ObjectKey, token: UInt64, timeoutMs: UInt64)
-    /// The sweeper found a key whose deadline has passed and whose payload is still stored.
+    /// The sweeper found an expired key whose payload is still stored.
     case expiryFound(ObjectKey)
     /// The keys of a partition, as the disk has them. Nil: that will be read now, and
     /// all is there that was stored so far.
@@ -64,16 +63,15 @@ public enum ShardEvent: Sendable {
     /// The trees of all partitions, as a start has found them: the next event.
     case treesFound(FoundTrees)
     /// Partitions of this shard that the start has found unverified.
-    case gapsFound([PartitionName])
+    case unverifiedFound([PartitionName])
     /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is
     /// durable.
     case rolledBack
-    /// The disk has damaged blocks in these partitions, of which the other replicas are to give
-    /// back what is lost; these keys are known to be among it.
-    case damageFound([PartitionID], keys: [ObjectKey])
-    /// An admin has set how often replicas compare what they hold, and how long it takes to look
-    /// over all that is stored.
-    case healingChanged(periodNs: UInt64, scrubNs: UInt64, purgeRestNs: UInt64)
+    /// The disk has corrupt blocks in these partitions; these keys are known to be affected.
+    case corruptionFound([PartitionID], keys: [ObjectKey])
+    /// An admin has changed the periods of anti-entropy and scrubbing, or the minimum tombstone
+    /// age.
+    case maintenanceSettingsChanged(periodNs: UInt64, scrubNs: UInt64, purgeRestNs: UInt64)
     /// An admin wants this to be compared now.
     case compareNow(RepairChoice)
     /// An admin has set other bounds of hints.

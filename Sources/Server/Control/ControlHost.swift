@@ -2,6 +2,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings

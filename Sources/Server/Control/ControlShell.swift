@@ -1,9 +1,11 @@
 internal import MartletBuild
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP

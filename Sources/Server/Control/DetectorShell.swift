@@ -1,7 +1,9 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings

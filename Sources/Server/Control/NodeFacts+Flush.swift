@@ -50,8 +50,8 @@ extension NodeFacts {
 
     /// No timestamp that earlier runs have stored is later, in ms since 1970.
     func stampsUsedMs() throws(StorageError) -> UInt64 {
-        let found = try records(in: .meta, from: StampMark.keysStart, to: StampMark.keysEnd)
-        return StampMark.latestMs(in: found.map(\.value))
+        let found = try records(in: .meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd)
+        return TimestampHighWaterMark.latestMs(in: found.map(\.value))
     }
 
     private func flushMarks() throws(StorageError) -> [FlushMark] {

@@ -83,7 +83,7 @@ extension NodeFacts {
         }
     }
 
-    // MARK: Gaps
+    // MARK: UnverifiedPartitions
 
     /// Marks every partition as unverified.
     func noteGaps(_ topology: Topology) throws(StorageError) {

@@ -1,6 +1,8 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlatform
 
 /// Requests the other members' statistics for the admin port, and responds to their requests.

@@ -1,4 +1,5 @@
 internal import MartletAdmin
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging

@@ -15,7 +15,7 @@ extension Shard: ControlHost {
     func noteReachability() {
         let connected = topology.members.map(\.number).filter { peers.isReady($0) }
         let change = services.reachability.note(
-            index, connected: connected, isInformed: dataPlane.isStandingSure(now: loop.now),
+            index, connected: connected, isInformed: dataPlane.isEpochConfirmed(now: loop.now),
             topology, nowNs: loop.now.monotonicNs)
         for node in change.found {
             guard let member = topology.member(node) else { continue }

@@ -14,7 +14,7 @@ extension Shard: KeyHost {
     private static let overloaded = ScanAnswer.failed(
         .error("OVERLOADED", .notDone, "too much work waits for the disk"))
 
-    var isStandingSure: Bool { dataPlane.isStandingSure(now: loop.now) }
+    var isEpochConfirmed: Bool { dataPlane.isEpochConfirmed(now: loop.now) }
 
     var shardCount: Int { services.shardCount }
 
@@ -27,7 +27,7 @@ extension Shard: KeyHost {
         let mailbox = services.mailboxes[index]
         let done = Confined(done, to: loop)
         let flushed = Timestamp(rawValue: topology.flushStamp)
-        services.gather(origin: index, { $0.dataPlane.healing.skips(of: scan) }) {
+        services.gather(origin: index, { $0.dataPlane.skips(of: scan) }) {
             _, parts in
             let isAccepted = services.workers.submit {
                 let answer = ScanSkips(joining: parts).readPage(of: scan) {

@@ -90,7 +90,7 @@ final class Shard {
         configure(configuration)
         apply(.hintsFound(hints))
         apply(.treesFound(trees))
-        apply(.gapsFound(gaps))
+        apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
         startTimers()
@@ -117,7 +117,7 @@ final class Shard {
                 bytesMax: configuration.hintBytesMax / services.shardCount,
                 ageMsMax: UInt64(configuration.hintAgeSecondsMax) * 1000))
         apply(
-            .healingChanged(
+            .maintenanceSettingsChanged(
                 periodNs: UInt64(configuration.antiEntropySeconds) * 1_000_000_000,
                 scrubNs: UInt64(configuration.scrubSeconds) * 1_000_000_000,
                 purgeRestNs: UInt64(configuration.purgeRestSeconds) * 1_000_000_000))
@@ -174,7 +174,7 @@ final class Shard {
         ownRequests.complete(request, reply)
     }
 
-    func noteGaps() { verification.note(gaps: dataPlane.readGapCount()) }
+    func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
 
     var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
 
@@ -288,7 +288,7 @@ final class Shard {
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
-        case .tellOfHints(let notice): tell(notice)
+        case .hintNotice(let notice): tell(notice)
         case .horizonMoved(let ms, let hasForgotten):
             services.noteHorizon(ms, hasForgotten: hasForgotten)
         }
@@ -317,7 +317,7 @@ final class Shard {
         case .scan(let start, let end, let limits, let token, _):
             scan(from: start, to: end, limits, token)
         case .bulk(let work, _): submit(work)
-        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
+        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
             .heldBack:
             break
         }

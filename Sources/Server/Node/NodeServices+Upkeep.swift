@@ -32,7 +32,7 @@ extension NodeServices: UpkeepServices {
             let partitioning = shard.topology.partitioning
             let own = keys.filter { shard.owns(partitioning.partition(of: $0.position)) }
             let partitions = arcs.flatMap(partitioning.partitions(of:))
-            shard.apply(.damageFound(partitions.filter(shard.owns), keys: own))
+            shard.apply(.corruptionFound(partitions.filter(shard.owns), keys: own))
             return shard.now.monotonicNs
         }
         return times?.min()

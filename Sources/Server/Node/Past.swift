@@ -66,7 +66,7 @@ struct Past {
         meetings = try facts.meetings(with: topology?.members ?? [])
         previousLife = try facts.life()
         let usedMs = max(ceilingMs, previousLife, try facts.trustHorizonMs())
-        life = Life.begin(wallMs: now.wallMs, usedMs: usedMs, using: &random)
+        life = Incarnation.begin(wallMs: now.wallMs, usedMs: usedMs, using: &random)
         epochsUsedMs = ceilingMs
         ceiling = EpochCeiling(reachedMs: max(ceilingMs, life))
         try ceiling.renew(facts, wallMs: now.wallMs)

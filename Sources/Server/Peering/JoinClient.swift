@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership

@@ -1,6 +1,7 @@
 internal import MartletAdmin
 internal import MartletCausality
 internal import MartletCommands
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership

@@ -233,7 +233,7 @@ struct NodeMetrics {
                 "Keys given a new actor because their record may lack this node's earlier dots."
             ),
             (
-                "records_healed", \.recordsHealed,
+                "records_healed", \.recordsRepaired,
                 "Unreadable records repaired from other replicas."
             ),
             ("expirations", \.expirations, "Values dropped on this node because they expired."),
@@ -254,10 +254,10 @@ struct NodeMetrics {
                 "Writes sent to a fallback node in place of an unavailable primary."
             ),
             (
-                "stand_ins", \.standIns,
+                "stand_ins", \.fallbackCommands,
                 "Commands coordinated as a fallback node because no primary was reachable."
             ),
-            ("stand_in_writes", \.standInWrites, "Writes coordinated as a fallback node."),
+            ("stand_in_writes", \.fallbackWrites, "Writes coordinated as a fallback node."),
             ("hints_stored", \.hintsStored, "Hints stored, or merged into stored hints."),
             ("hints_delivered", \.hintsDelivered, "Hints delivered and deleted."),
             ("hints_taken", \.hintsTaken, "Hints that other nodes delivered to this node."),
@@ -267,7 +267,7 @@ struct NodeMetrics {
             ),
             ("hint_ranges_dropped", \.hintRangesDropped, "Partitions whose hints were dropped."),
             (
-                "anti_entropy_questions", \.treeQuestions,
+                "anti_entropy_questions", \.treeRequests,
                 "Merkle tree requests sent to other replicas and answered."
             ),
             (
@@ -293,7 +293,7 @@ struct NodeMetrics {
             ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
             ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
             (
-                "moves_keys_shed", \.keysShed,
+                "moves_keys_shed", \.keysCleanedUp,
                 "Keys deleted because this node no longer replicates their keyspace."
             ),
             ("trees_counted", \.treesCounted, "Merkle trees rebuilt from stored data."),

@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletMembership
 
@@ -114,13 +115,13 @@ extension ShardCounters {
             \.hedgesWon,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
-            \.recordsHealed, \.actorsRenewed,
+            \.recordsRepaired, \.actorsRenewed,
             \.expirations, \.overloads, \.lateDrops, \.delayRefusals, \.diskRefusals,
             \.sloppyWrites, \.hintsStored, \.hintsDelivered, \.hintsTaken, \.hintsDropped,
-            \.hintRangesDropped, \.treeQuestions, \.exchanges, \.exchangesEqual,
+            \.hintRangesDropped, \.treeRequests, \.exchanges, \.exchangesEqual,
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
-            \.segmentsCorrected, \.tombstonesPurged, \.standIns, \.standInWrites,
-            \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysShed,
+            \.segmentsCorrected, \.tombstonesPurged, \.fallbackCommands, \.fallbackWrites,
+            \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysCleanedUp,
         ]
     }
 }

@@ -17,7 +17,7 @@ protocol KeyHost: AnyObject {
     var shardCount: Int { get }
 
     /// Whether it is known how far the other members are.
-    var isStandingSure: Bool { get }
+    var isEpochConfirmed: Bool { get }
     func canReach(_ node: NodeNumber) -> Bool
 
     /// Reads a page of what this node holds, on a worker. One that is damaged is none.

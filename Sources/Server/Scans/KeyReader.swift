@@ -46,7 +46,7 @@ final class KeyReader {
         _ scan: KeyScan, _ wanted: ConsistencyOverride, retry: ScanRetry? = nil,
         done: @escaping (ScanAnswer) -> Void
     ) {
-        guard host.isStandingSure else {
+        guard host.isEpochConfirmed else {
             return host.loop.after(ms: Self.standingPauseMs) { [weak self] in
                 self?.readAll(scan, wanted, retry: retry, done: done)
             }

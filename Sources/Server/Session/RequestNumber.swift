@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletPeerProtocol
 
 /// Names a command under way towards the data planes: the loop of its session, the session, and the
 /// command's place in the session's order.

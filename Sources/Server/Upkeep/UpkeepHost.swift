@@ -45,7 +45,7 @@ protocol UpkeepServices: AnyObject, Sendable {
     func run(at position: Position, _ work: @escaping @Sendable (any UpkeepHost) -> Void)
     /// Says that the disk has given something damaged, or not at all.
     func noteDamage(_ what: String, _ error: StorageError)
-    /// Has the other replicas give back what the disk has lost: see `ShardEvent.damageFound`.
+    /// Has the other replicas give back what the disk has lost: see `ShardEvent.corruptionFound`.
     /// Returns a time of the shards' clocks before which none has begun with it; nil where some
     /// loop is too busy to answer. Waits for them.
     func heal(_ arcs: [ClosedRange<Position>], keys: [ObjectKey]) -> UInt64?

@@ -61,7 +61,7 @@ final class TreeChecker: Checker {
             }
             let scale = sums[partition].scale
             sums[partition].replace(
-                .none, with: Object.mark(of: record),
+                .none, with: Object.digest(of: record),
                 in: Segments.index(of: key.position, partitioning, scale: scale),
                 of: Segments.count(of: partitioning, scale: scale))
         }

@@ -1,13 +1,14 @@
 internal import MartletConsensus
 internal import MartletEngine
+internal import MartletInjection
 
 /// Which of the machines makes a mistake on purpose.
 enum Mistake: Sendable {
     case none
-    case ofShards(DeliberateBug)
-    case ofLog(DeliberateRaftBug)
+    case ofShards(InjectedBug)
+    case ofLog(InjectedBug)
     /// None, in a run that has all that this one needs: whatever breaks there is not its fault.
-    case avoided(DeliberateBug)
+    case avoided(InjectedBug)
 
     /// The same run without the mistake.
     var avoided: Mistake {
@@ -15,7 +16,15 @@ enum Mistake: Sendable {
         return .avoided(bug)
     }
 
-    private var ofShards: DeliberateBug? {
+    /// The bug that the run is made with.
+    var injectedBug: InjectedBug? {
+        switch self {
+        case .ofShards(let bug), .ofLog(let bug): bug
+        case .none, .avoided: nil
+        }
+    }
+
+    private var ofShards: InjectedBug? {
         switch self {
         case .ofShards(let bug), .avoided(let bug): bug
         case .none, .ofLog: nil
@@ -126,14 +135,6 @@ enum Mistake: Sendable {
 }
 
 extension Cluster.Options {
-    mutating func plant(_ mistake: Mistake) {
-        switch mistake {
-        case .none, .avoided: break
-        case .ofShards(let bug): self.bug = bug
-        case .ofLog(let bug): control.bug = bug
-        }
-    }
-
     /// Gives the cluster what the mistake needs.
     mutating func provide(_ needs: Mistake.Needs) {
         if needs.contains(.quorums) {

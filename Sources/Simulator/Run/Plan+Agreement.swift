@@ -1,4 +1,5 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -36,7 +37,6 @@ extension Plan {
             messageSizeMax: draw([1, 1, 256 << 10], &random),
             inFlightMax: draw([1, 1, 8], &random), logEntriesMax: draw([4, 16, 128, 128], &random),
             chunkSize: draw([300, 256 << 10], &random))
-        options.plant(mistake)
         options.weather.messageMs = draw([1, 5, 20, 60], &random)
         options.weather.passMs = draw([0, 1, 5], &random)
         options.weather.syncMs = draw([0, 3, 20, 60], &random)

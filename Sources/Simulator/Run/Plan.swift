@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletPlacement
@@ -57,7 +58,6 @@ struct Plan {
         }
         options.seed = seed
         options.hasDetectors = true
-        options.plant(mistake)
         options.nodes = draw([1, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9], &random)
         options.n = draw([1, 2, 3, 3, 3, 3, 3, 4, 5], &random)
         options.zones = draw([0, 0, 2, 3], &random)
@@ -126,7 +126,7 @@ struct Plan {
     private mutating func drawMoves(_ seed: UInt64, _ needs: Mistake.Needs) {
         var apart = SeededRandom(seed: seed &* 3)
         let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
-        options.bounds.seedBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
+        options.bounds.streamBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
         guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
         let least = apart.oneIn(2) ? 2 : 1
         keyspaces.allowReplicas(

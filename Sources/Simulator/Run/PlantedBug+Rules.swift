@@ -1,12 +1,12 @@
 internal import MartletConsensus
 internal import MartletEngine
+internal import MartletInjection
 
 /// The rules that each injected bug breaks by its nature. A rule that fails only as a side effect,
 /// such as a time limit in a cluster that the bug has confused, is not listed.
 extension PlantedBug {
-    static func rules(brokenBy bug: DeliberateBug) -> [Rule] {
+    static func rules(brokenBy bug: InjectedBug) -> [Rule] {
         switch bug {
-        case .none: []
         case .skipsTrustHorizon, .reusesDot, .standInGoesOn, .standInReusesActors: [.noDotTwice]
         // A reused dot hides a write, or leaves replicas with different values under one dot.
         case .continuesLife, .healsUnderOldActor, .evictsUnwritten:
@@ -56,7 +56,7 @@ extension PlantedBug {
     }
 
     /// Those of Merkle trees, purges, anti-entropy and moves.
-    private static func rules(brokenInBackgroundBy bug: DeliberateBug) -> [Rule] {
+    private static func rules(brokenInBackgroundBy bug: InjectedBug) -> [Rule] {
         switch bug {
         case .treesMissMerges, .treesCountTwice, .finerTreesMissStores, .treesComeLate,
             .treesOutlivePurge, .treesOutliveFlush, .countsOverStores, .trustsTreesOfDamage,
@@ -89,9 +89,8 @@ extension PlantedBug {
         }
     }
 
-    static func rules(brokenBy bug: DeliberateRaftBug) -> [Rule] {
+    static func rules(brokenInRaftBy bug: InjectedBug) -> [Rule] {
         switch bug {
-        case .none: []
         case .forgetsVote: [.electionSafety]
         // Two majorities need not intersect, in elections or in commits.
         case .sendsBeforeStoring, .trustsRestoredLog, .trustsFewAnswers, .changesVotersEarly,
@@ -101,6 +100,7 @@ extension PlantedBug {
             .confirmsTooMuch, .staleLeaderCommits:
             [.leaderCompleteness, .stateMachineSafety]
         case .answersAnswers: [.wellFormedProtocol]
+        default: []
         }
     }
 }

@@ -1,5 +1,6 @@
 internal import MartletConsensus
 internal import MartletEngine
+internal import MartletInjection
 
 /// A mistake that the engine can make on purpose, and how far the simulator may have to search for
 /// it: what shows that the checkers would find it if somebody made it by accident.
@@ -23,12 +24,11 @@ public struct PlantedBug: Sendable {
         public var finding: Finding
     }
 
-    public static let all =
-        DeliberateBug.allCases.compactMap { PlantedBug($0) }
-        + DeliberateRaftBug.allCases.compactMap { PlantedBug($0) }
+    public static let all = InjectedBug.allCases.map { bug in
+        raftDescription(of: bug).map { PlantedBug(inRaft: bug, $0) } ?? PlantedBug(bug)
+    }
 
-    private init?(_ bug: DeliberateBug) {
-        guard bug != .none else { return nil }
+    private init(_ bug: InjectedBug) {
         mistake = .ofShards(bug)
         kinds = Self.kinds(for: bug)
         name = "\(bug)"
@@ -36,13 +36,12 @@ public struct PlantedBug: Sendable {
         (summary, seedsMax) = Self.description(of: bug)
     }
 
-    private init?(_ bug: DeliberateRaftBug) {
-        guard bug != .none else { return nil }
+    private init(inRaft bug: InjectedBug, _ description: (String, Int)) {
         mistake = .ofLog(bug)
         kinds = bug == .trustsFewAnswers ? [.restores] : [.agreement, .restores]
         name = "\(bug)"
-        checkers = Self.rules(brokenBy: bug).map(\.rawValue)
-        (summary, seedsMax) = Self.description(of: bug)
+        checkers = Self.rules(brokenInRaftBy: bug).map(\.rawValue)
+        (summary, seedsMax) = description
     }
 
     /// Runs seeds until one of `checkers` reports a finding; nil if none does in `seedsMax` seeds.
@@ -77,7 +76,7 @@ public struct PlantedBug: Sendable {
     }
 
     /// What takes clients who send much at once, or flushes, is looked for where there are some.
-    private static func kinds(for bug: DeliberateBug) -> [RunKind] {
+    private static func kinds(for bug: InjectedBug) -> [RunKind] {
         switch bug {
         case .coversSuccessors, .coversAtOnce, .coversWhatCameAfter,
             .actsInContests, .ignoresUncovered, .readsShowUnderWay, .overtakesInTurns,
@@ -97,9 +96,8 @@ public struct PlantedBug: Sendable {
         }
     }
 
-    private static func description(of bug: DeliberateBug) -> (String, Int) {
+    private static func description(of bug: InjectedBug) -> (String, Int) {
         switch bug {
-        case .none: ("nothing", 0)
         case .skipsTrustHorizon:
             ("a node counts on under its actor after it may have forgotten dots", 300)
         case .reusesDot: ("a write takes the dot of the write before it", 30)
@@ -165,7 +163,7 @@ public struct PlantedBug: Sendable {
     }
 
     /// Of those that are about clocks and stamps, damage and flushes, and what came later.
-    private static func furtherDescription(of bug: DeliberateBug) -> (String, Int) {
+    private static func furtherDescription(of bug: InjectedBug) -> (String, Int) {
         switch bug {
         case .ignoresSeenStamps: ("a write's stamp may be before what it replaces", 5000)
         case .trustsOwnClock: ("a node goes by its own clock, whatever the others' say", 100)
@@ -226,7 +224,7 @@ public struct PlantedBug: Sendable {
     }
 
     /// Of those that are about copying in bulk, and keyspaces with an n of their own.
-    private static func latestDescription(of bug: DeliberateBug) -> (String, Int) {
+    private static func latestDescription(of bug: InjectedBug) -> (String, Int) {
         switch bug {
         case .watermarkFollowsClock: ("the purge watermark ignores a flush's timestamps", 100)
         case .expiresUnseenIncrements: ("a purged deadline expires a new counter", 300)
@@ -240,9 +238,8 @@ public struct PlantedBug: Sendable {
         }
     }
 
-    private static func description(of bug: DeliberateRaftBug) -> (String, Int) {
+    private static func raftDescription(of bug: InjectedBug) -> (String, Int)? {
         switch bug {
-        case .none: ("nothing", 0)
         case .forgetsVote: ("a vote is not written down, only its term", 3000)
         case .sendsBeforeStoring: ("messages leave before what they speak of is stored", 1500)
         case .ignoresLogAge: ("a vote is given whatever the candidate's log lacks", 300)
@@ -261,6 +258,7 @@ public struct PlantedBug: Sendable {
             ("such a node asks one of those that may know what it forgot", 5000)
         case .answersAnswers: ("what a member that has left answers is answered", 5000)
         case .staleLeaderCommits: ("a leader of the past goes on committing", 1000)
+        default: nil
         }
     }
 }

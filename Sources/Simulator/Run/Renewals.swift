@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords

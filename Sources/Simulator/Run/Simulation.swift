@@ -426,7 +426,7 @@ final class Simulation {
         for node in cluster.members {
             for shard in 0..<cluster.shardCount(node.index) {
                 cluster.post(
-                    .healingChanged(
+                    .maintenanceSettingsChanged(
                         periodNs: periodNs, scrubNs: 2_000_000_000,
                         purgeRestNs: UInt64(cluster.options.purgeRestMs) * 1_000_000),
                     to: node.index, shard: shard)

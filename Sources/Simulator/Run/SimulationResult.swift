@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletInjection
 
 /// What came of one seed.
 public struct SimulationResult: Sendable {
@@ -24,7 +25,12 @@ public struct SimulationResult: Sendable {
 
     /// Runs a seed on engines that make a mistake.
     init(running seed: UInt64, with mistake: Mistake, eventsMax: Int = 0) throws {
-        let simulation = try Simulation(seed: seed, mistake)
+        self = try injecting(mistake.injectedBug) {
+            try Self(Simulation(seed: seed, mistake), seed: seed, eventsMax: eventsMax)
+        }
+    }
+
+    private init(_ simulation: Simulation, seed: UInt64, eventsMax: Int) {
         let cluster = simulation.scene.cluster
         if eventsMax > 0 {
             cluster.trace.topics = .everything

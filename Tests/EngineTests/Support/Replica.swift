@@ -53,7 +53,6 @@ struct Replica {
             node: NodeNumber(rawValue: 1), acknowledgesDurable: false, cacheBytesMax: 1 << 20,
             contextActorsMax: contextActorsMax, hintBytesMax: hintBytesMax)
         settings.confirmsEpoch = confirmsEpoch
-        settings.bug = options.bug
         settings.inFlightMax = inFlightMax
         settings.heavyWork = heavyWork
         plane = DataPlane(settings: settings, topology: topology)

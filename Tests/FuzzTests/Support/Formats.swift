@@ -1,4 +1,5 @@
 import MartletCausality
+import MartletControlPlane
 import MartletEssentials
 import MartletHashing
 import MartletMembership

@@ -1,5 +1,6 @@
 import MartletCausality
 import MartletConsensus
+import MartletControlPlane
 import MartletEngine
 import MartletEssentials
 import MartletMembership

@@ -2,10 +2,10 @@
 struct LayerTable {
     /// Lowest first. A target may import the targets listed before it.
     let pure = [
-        "Essentials", "HashSlots", "Hashing", "Histories", "MartletBuild",
+        "Essentials", "HashSlots", "Hashing", "Histories", "Injection", "MartletBuild",
         "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
-        "Engine",
+        "ControlPlane", "Engine",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
     let edges = ["Platform", "Storage", "TLS"]

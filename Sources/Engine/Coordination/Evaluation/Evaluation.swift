@@ -1,0 +1,196 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
+
+/// What a command answers and does.
+enum Evaluation {
+    /// - Parameter isFound: whether there was a value to look at.
+    case reply(Reply, isFound: Bool = false)
+    case write(Reply, ObjectMutation)
+}
+
+/// What commands come to on an object in memory.
+enum Evaluator {
+    /// By how much the members' clocks differ without anybody minding.
+    static let clockDifferenceMsMax: UInt64 = 250
+
+    /// Evaluates the command on a cached object, or on the snapshot that it is to show.
+    static func evaluate(
+        _ request: Request, handle: CacheHandle, as shown: ObjectSnapshot? = nil,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Evaluation {
+        if case .dynamoImport(let record) = request.operation {
+            return evaluate(importing: record, handle: handle, as: shown, &store, &context)
+        }
+        return store.withEntry(handle) { entry in
+            if entry.size >= context.work.bounds.sizeMin, request.operation.kind == .read {
+                context.work.spend(request.operation.workload(onValueOf: Int(entry.size)))
+            }
+            return evaluate(request, on: &entry, as: shown, &context)
+        }
+    }
+
+    /// What the command answers and does.
+    ///
+    /// - Parameter shown: the object that a read is to show instead.
+    static func evaluate(
+        _ request: Request, on cached: inout CacheEntry, as shown: ObjectSnapshot? = nil,
+        _ context: inout ShardContext
+    ) -> Evaluation {
+        let evaluation: Evaluation
+        switch request.operation {
+        case .dynamoGet:
+            let object = shown?.object ?? cached.object
+            let token = ContextToken.encode(object.sighting, of: request.key.bytes)
+            let values = object.siblings(nowMs: context.now.wallMs).map { Reply.bulk($0) }
+            return .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
+        case .dynamoExport:
+            let object = shown?.object ?? cached.object
+            let isLive = object.isLive(nowMs: context.now.wallMs)
+            return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
+        case .version: return .reply(version(&cached, as: shown, &context))
+        case .objectIdleTime: return .reply(idleTime(&cached, context.now))
+        case .dynamoPut(let token, let value):
+            evaluation = put(value, token, &cached, request, &context)
+        case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
+        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
+            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
+            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
+            .persist, .delete, .objectEncoding, .objectRefcount, .objectFrequency, .memoryUsage,
+            .dump, .restore, .dynamoImport, .readEntry, .deleteUnchanged, .transaction:
+            if request.operation.isUse {
+                cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
+            }
+            let current: StringView?
+            if let shown {
+                current = shown.object.visible(nowMs: context.now.wallMs)
+            } else {
+                current = cached.object.visible(nowMs: context.now.wallMs)
+            }
+            let outcome = request.operation.evaluate(
+                current: current,
+                nowMs: evaluationMs(request.operation, &cached, as: shown, context.now),
+                valueSizeMax: context.settings.valueSizeMax)
+            guard let mutation = outcome.mutation else {
+                return .reply(outcome.reply, isFound: current != nil)
+            }
+            evaluation = .write(outcome.reply, .plain(mutation))
+        }
+        if context.isSpaceLow, case .write(_, let mutation) = evaluation, mutation.addsData {
+            return .reply(ClientError.diskFull)
+        }
+        return evaluation
+    }
+
+    /// The time for `operation`. What is left of a deadline is never more than it was set to: the
+    /// clock of who has set it may be a little later, as its stamp tells. One that is much later is
+    /// no clock's: stamps go past a flush's, too.
+    private static func evaluationMs(
+        _ operation: Operation, _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ now: Now
+    ) -> UInt64 {
+        guard case .timeToLive = operation else { return now.wallMs }
+        let stamp = shown?.object.latestStamp ?? cached.object.latestStamp
+        let isClocks = stamp.wallMs <= now.wallMs + Self.clockDifferenceMsMax
+        return isClocks ? max(now.wallMs, stamp.wallMs) : now.wallMs
+    }
+
+    /// What tells whether a key that is watched has changed: by somebody, by its deadline, or by a
+    /// flush, which leaves nothing to compare.
+    private static func version(
+        _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ context: inout ShardContext
+    ) -> Reply {
+        let fingerprint = shown?.fingerprint ?? cached.object.fingerprint
+        let isExpired =
+            shown?.object.isExpired(nowMs: context.now.wallMs)
+            ?? cached.object.isExpired(nowMs: context.now.wallMs)
+        let flush = context.routing.flushStamp.rawValue &* 0x9E37_79B9_7F4A_7C15
+        return .integer(Int64(bitPattern: fingerprint ^ flush ^ (isExpired ? 1 : 0)))
+    }
+
+    /// In seconds: since a client asked for the value here, as far as memory tells, or since it was
+    /// written anywhere.
+    private static func idleTime(_ cached: inout CacheEntry, _ now: Now) -> Reply {
+        guard cached.object.isLive(nowMs: now.wallMs) else { return .null }
+        let usedMs = max(cached.object.latestStamp.wallMs, UInt64(cached.usedSeconds) * 1000)
+        return .integer(Int64((now.wallMs - min(now.wallMs, usedMs)) / 1000))
+    }
+
+    // MARK: What clients say that they have seen
+
+    private static func put(
+        _ value: [UInt8]?, _ token: [UInt8], _ cached: inout CacheEntry, _ request: Request,
+        _ context: inout ShardContext
+    ) -> Evaluation {
+        let seen: Sighting
+        do {
+            seen = try ContextToken.decode(token, of: request.key.bytes)
+        } catch {
+            return .reply(.error(error.text))
+        }
+        let unseen = cached.object.entries.count { !seen.context.contains($0.dot) }
+        guard isPlausible(seen.context, &cached, context.now) else {
+            return .reply(.error(ContextToken.Failure.malformed.text))
+        }
+        if value != nil, unseen >= context.settings.siblingsMax {
+            let text = "ERR \(unseen) siblings: read them with DGET and write with its context"
+            return .reply(.error(text))
+        }
+        let excess = cached.object.excess(
+            writing: value, seen: seen, siblingBytesMax: context.settings.siblingBytesMax)
+        if let excess { return .reply(.error(excess.text)) }
+        return .write(.null, .dynamo(value: value, seen: seen))
+    }
+
+    /// Contexts come back from clients, who may have made them up. An actor beyond all that runs
+    /// come to would drive this node's own epochs past it, and a further one further: so it has to
+    /// be known here.
+    private static func isPlausible(_ seen: CausalContext, _ cached: inout CacheEntry, _ now: Now)
+        -> Bool
+    {
+        let limitMs = now.wallMs + Incarnation.aheadMsMax
+        guard seen.newestEpochMs() > limitMs else { return true }
+        let known = cached.object.context
+        let areEntriesKnown = seen.entries.allSatisfy { entry in
+            entry.actor.epochMs <= limitMs
+                || entry.counter <= known.highestCounter(of: entry.actor)
+        }
+        return areEntriesKnown
+            && seen.exceptions.allSatisfy { dot in
+                dot.actor.epochMs <= limitMs
+                    || dot.counter <= known.highestCounter(of: dot.actor)
+            }
+    }
+
+    /// What the writer of `dot` knows now: what it had seen, and its own write. Not all that the
+    /// object knows, or its next write would cover siblings that it has never read.
+    ///
+    /// - Parameter exceptionsMax: dots beyond gaps that it may gather before those are left out
+    ///   whose values have been replaced.
+    static func token(of cached: inout CacheEntry, seen: Sighting, _ dot: Dot, exceptionsMax: Int)
+        -> [UInt8]
+    {
+        var seen = seen
+        seen.context.insert(dot)
+        if seen.context.exceptions.count > exceptionsMax {
+            // Beside a sibling that it never reads, each of a client's writes lies beyond a gap.
+            seen.context.filterExceptions { dot in cached.object.entries.contains { $0.dot == dot }
+            }
+        }
+        return ContextToken.encode(seen, of: cached.key.bytes)
+    }
+}
+
+extension Object.Excess {
+    fileprivate var text: String {
+        switch self {
+        case .siblings(let bytes):
+            "ERR \(bytes) bytes of siblings: read them with DGET and write with its context"
+        case .events:
+            "ERR the causal context has too many gaps: read the key with DGET and write with its "
+                + "context"
+        }
+    }
+}

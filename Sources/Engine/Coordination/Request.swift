@@ -1,0 +1,45 @@
+internal import MartletCausality
+public import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+public import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+public import MartletRecords
+
+/// A client's command on one key, as a session hands it over.
+public struct Request: Sendable {
+    /// Whom to answer. Client numbers are the server's and come back in `reply`.
+    public enum Origin: Sendable, Hashable {
+        case client(UInt64)
+        case peer(LinkID, id: UInt64)
+        /// A part of the transaction that this shard runs on keys of the slot.
+        case transaction(slot: UInt16, number: UInt32)
+
+        public typealias Source = RequestSource
+
+    }
+
+    public var origin: Origin
+    public var key: ObjectKey
+    public var operation: Operation
+    public var consistency: Consistency
+    /// By this node's monotonic clock: not to be begun from then on, if it writes. Whoever handed
+    /// it over has given it up.
+    public var beginByNs: UInt64 = .max
+
+    public init(origin: Origin, key: ObjectKey, operation: Operation, consistency: Consistency) {
+        self.origin = origin
+        self.key = key
+        self.operation = operation
+        self.consistency = consistency
+    }
+
+    /// Only a client's own node forwards its commands, so that none travels in circles.
+    var mayBeForwarded: Bool {
+        switch origin {
+        case .client: true
+        case .peer, .transaction: false
+        }
+    }
+}

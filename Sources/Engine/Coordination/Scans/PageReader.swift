@@ -1,0 +1,69 @@
+public import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Makes a page of a scan from the records that a walk over the disk shows it, in their order.
+public struct PageReader {
+    private let scan: KeyScan
+    private let flushed: Timestamp
+    private let nowMs: UInt64
+    public private(set) var page = KeyScan.Page()
+    private var last: ScanCursor?
+    /// Bytes of records, and so of keys, of one page.
+    static let bytesMax = 4 << 20
+
+    /// - Parameter flushed: what was written up to this stamp is dropped, though its record may be
+    ///   there yet.
+    public init(_ scan: KeyScan, flushed: Timestamp, nowMs: UInt64) {
+        self.scan = scan
+        self.flushed = flushed
+        self.nowMs = nowMs
+    }
+
+    /// Some records were passed that cannot be read.
+    public mutating func noteDamage() { page.isDamaged = true }
+
+    /// Returns false when the page is full: it ends before this record.
+    public mutating func add(_ recordKey: [UInt8], _ record: [UInt8]) -> Bool {
+        let key: ObjectKey
+        switch RecordKind(of: recordKey) {
+        case .head(let head): key = head
+        // It belongs to the head before it.
+        case .unknown: return true
+        }
+        let isFull =
+            page.recordCount >= min(scan.recordsMax, KeyScan.pageRecordsMax)
+            || page.byteCount >= Self.bytesMax || page.keys.count >= scan.keysMax
+        let cursor = ScanCursor(before: key.position)
+        if isFull, cursor != last {
+            page.next = cursor
+            return false
+        }
+        last = cursor
+        page.recordCount += 1
+        page.byteCount += recordKey.count + record.count
+        guard isWanted(key.bytes) else { return true }
+        switch isLive(record) {
+        case true?: page.keys.append(key.bytes)
+        case false?: break
+        case nil: page.isDamaged = true
+        }
+        return true
+    }
+
+    private func isWanted(_ key: [UInt8]) -> Bool {
+        guard scan.type == nil || scan.type == "string" else { return false }
+        return scan.match?.matches(key) ?? true
+    }
+
+    /// Nil for a record that cannot be decoded.
+    private func isLive(_ record: [UInt8]) -> Bool? {
+        guard var object = try? Object(decoding: record) else { return nil }
+        if object.latestStamp <= flushed { return false }
+        object.dropEntries(upTo: flushed)
+        return object.isLive(nowMs: nowMs)
+    }
+}

@@ -1,0 +1,91 @@
+public import MartletRecords
+
+/// Routing the store's reports and the parts' notices.
+extension DataPlane {
+    /// Whether anything still waits for a read.
+    public mutating func readAwaits(_ token: ReadToken) -> Bool {
+        switch token.family {
+        case .objects: store.loads.isAwaited(token.number)
+        case .hints: store.hints.isAwaited(load: token.number)
+        case .meta, .trees: false
+        }
+    }
+
+    mutating func finishRead(_ token: ReadToken, _ outcome: ReadOutcome) {
+        guard token.family == .objects else {
+            return store.hints.finishLoad(token.number, outcome, &context)
+        }
+        // Nil if every waiter was cancelled.
+        guard let report = store.finishLoad(token.number, outcome, &context) else { return }
+        var isTypical = true
+        // Large records wait for each other, and say nothing about how long a small one takes.
+        if case .loaded = report.outcome { isTypical = outcome.size < context.work.bounds.workMin }
+        if isTypical { coordination.noteLoad(sinceNs: report.sinceNs, context.now) }
+        deliver(report)
+        if case .failed(.unreadable) = report.outcome {
+            let deadlineNs = coordination.firstDeadlineNs(
+                of: store.waitersAwaitingRepair(of: report.key))
+            maintenance.repair(report.key, until: deadlineNs, &store, &context)
+        }
+    }
+
+    private mutating func deliver(_ report: LoadReport) {
+        for waiter in report.waiters {
+            switch (waiter.token.owner, report.outcome) {
+            case (.coordination, .loaded(let handle)):
+                coordination.resume(waiter.token, handle, &store, &context)
+            case (.maintenance, .loaded(let handle)):
+                maintenance.resume(waiter.token, handle, &store, &context)
+            case (.coordination, .failed(let failure)):
+                coordination.fail(waiter.token, failure, &context)
+            case (.maintenance, .failed(let failure)):
+                maintenance.fail(waiter.token, failure, &context)
+            }
+        }
+        if case .loaded(let handle) = report.outcome {
+            coordination.finishResuming(&context)
+            store.unpin(handle)
+        }
+    }
+
+    /// More batches are written, or durable.
+    mutating func settleStored() {
+        coordination.noteStored(&store, &context)
+        store.hints.answerStored(&context)
+        if context.notices.pending > 0 { deliverReports() }
+        maintenance.noteStored(&context)
+    }
+
+    mutating func deliverReports() {
+        while let report = store.reports.take(&context) { deliver(report) }
+        while let report = store.hints.reports.take(&context) {
+            switch report {
+            case .finished(let token, let outcome):
+                switch token.owner {
+                case .coordination: coordination.finishHintTask(token, outcome, &context)
+                case .maintenance: maintenance.finishHintTask(token, outcome, &context)
+                }
+            case .dropped(let node, let partition):
+                maintenance.noteHintsDropped(for: node, partition, &context)
+            }
+        }
+    }
+
+    /// Delivers the store's reports first, then notices oldest first, and advances transactions when
+    /// nothing else is left.
+    mutating func deliverNotices() {
+        repeat {
+            while context.notices.pending > 0 {
+                deliverReports()
+                if coordination.nextNoticeSequence < maintenance.nextNoticeSequence {
+                    coordination.deliverNotice(&store, &context)
+                } else if maintenance.nextNoticeSequence < .max,
+                    let unverified = maintenance.deliverNotice(&store, &context)
+                {
+                    coordination.restart(
+                        interrupt(context.routing.change(of: unverified)), &store, &context)
+                }
+            }
+        } while coordination.advanceTransactions(&store, &context) || context.notices.pending > 0
+    }
+}

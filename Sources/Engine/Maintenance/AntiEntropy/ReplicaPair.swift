@@ -1,0 +1,149 @@
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+
+/// One partition and one of its other replicas: when both were last found to hold the same, and
+/// what has come of comparing them since.
+///
+/// *The same* is as of the beginning of an exchange: whatever either had by then is at both. While
+/// clients write there is hardly a moment at which all of a partition is equal, but an exchange
+/// sees each part of it equal at some moment.
+struct ReplicaPair: Sendable {
+    /// After so many exchanges in vain the other side is sent what it does not seem to have missed,
+    /// too.
+    private static let guessesMax = 2
+    /// One exchange in so many.
+    private static let suspicionTries = 16
+    private static let lagPauseNsMin: UInt64 = 50_000_000
+    /// A key that is written to all the time differs whenever it is looked at.
+    private static let pauseNsMax: UInt64 = 10_000_000_000
+    /// One that stays behind for longer than so many periods is held back by something.
+    private static let periodsMax: UInt64 = 2
+
+    private(set) var partition: PartitionID
+    let peer: NodeNumber
+    /// The keys that both keep; nil for all.
+    let share: KeyShare?
+    /// Since when they are compared here.
+    let sinceNs: UInt64
+    /// When they are compared next.
+    var dueNs: UInt64 = .max
+    var isUnderWay = false
+    /// Whether a question about roots has found them to differ, which nobody has looked into yet.
+    var isRootUnequal = false
+    /// Whether the last question was refused, or not answered.
+    var isUnanswered = false
+    var work = RepairWork()
+    /// 0 for never since the start.
+    private var equalNs: UInt64 = 0
+    /// When the other one was last away, or hints for it were given up.
+    private var doubtedNs: UInt64 = 0
+    /// 0 where the last exchange found no difference.
+    private var differsNs: UInt64 = 0
+    /// Exchanges in a row that have found one, and ended.
+    private var tries = 0
+    /// Questions in a row that were refused for another topology.
+    private var lags = 0
+
+    init(partition: PartitionID, peer: NodeNumber, share: KeyShare? = nil, sinceNs: UInt64) {
+        self.partition = partition
+        self.peer = peer
+        self.share = share
+        self.sinceNs = sinceNs
+    }
+
+    /// The pairs of the partition's parts. The first one tells of the work so far.
+    func split(_ split: Split) -> [ReplicaPair] {
+        split.parts(of: partition).enumerated().map { place, part in
+            var pair = self
+            (pair.partition, pair.isUnderWay) = (part, false)
+            if place > 0 { pair.work = RepairWork() }
+            return pair
+        }
+    }
+
+    /// Whether both hold all that either had at that time.
+    func isVerified(sinceNs: UInt64) -> Bool {
+        equalNs > 0 && equalNs >= max(sinceNs, doubtedNs)
+    }
+
+    var isVerified: Bool { isVerified(sinceNs: 0) }
+
+    /// Who has missed something is a guess, so that only what was missed travels: a wrong one must
+    /// not stand for ever.
+    var insists: Bool { tries >= Self.guessesMax }
+
+    /// Whether so many exchanges have not helped that a tree may be wrong, and not the keys: then
+    /// this node's is looked over, now and then.
+    var suspectsTree: Bool { tries % Self.suspicionTries == Self.guessesMax + 1 }
+
+    mutating func noteEqual(asOf startNs: UInt64) {
+        equalNs = max(equalNs, startNs)
+        differsNs = 0
+        tries = 0
+        lags = 0
+        isUnanswered = false
+        isRootUnequal = false
+    }
+
+    /// Leaves of both differ, and not only because a write was on its way.
+    mutating func noteDifference(segments: Int, _ nowNs: UInt64) {
+        work.segments += UInt64(segments)
+        if differsNs == 0 { differsNs = nowNs }
+        isUnanswered = false
+    }
+
+    /// An exchange has sent what the other one seemed to have missed.
+    mutating func noteTry() { tries += 1 }
+
+    /// How long after an exchange in vain the next one may be: longer each time once all was sent.
+    func pauseNs(from leastNs: UInt64, to periodNs: UInt64) -> UInt64 {
+        let doublings = UInt64(min(max(tries - Self.guessesMax, 0), 10))
+        return min(leastNs << doublings, Self.pauseNsMax, max(periodNs, leastNs))
+    }
+
+    /// A question was refused, or not answered.
+    ///
+    /// - Parameter isLag: it was refused for another topology. Of two nodes one hears first of a
+    ///   new one: a moment later the other one has, too. While partitions move, whole steps wait
+    ///   for it; and for one whose turn it was not.
+    mutating func noteFailure(isLag: Bool, _ nowNs: UInt64) {
+        isUnanswered = true
+        let lagPauseNs = Self.lagPauseNsMin << UInt64(min(lags, 10))
+        if isLag { lags += 1 }
+        dueNs = nowNs + (isLag ? min(lagPauseNs, Exchanges.againNs) : Exchanges.againNs)
+    }
+
+    mutating func begin() {
+        isUnderWay = true
+        isRootUnequal = false
+    }
+
+    /// The other one may have missed something.
+    mutating func doubt(_ nowNs: UInt64) { doubtedNs = nowNs }
+
+    /// What admins are shown.
+    ///
+    /// - Parameter obstacle: what keeps both from being compared now.
+    func shown(obstacle: RepairObstacle?, periodNs: UInt64, _ nowNs: UInt64) -> RepairPair {
+        let isLate = !isVerified || equalNs + Self.periodsMax * periodNs < nowNs
+        let reason: RepairObstacle? =
+            if let obstacle {
+                obstacle
+            } else if differsNs > 0 {
+                .differs
+            } else if isLate {
+                isUnanswered ? .unanswered : .isDue
+            } else {
+                nil
+            }
+        return RepairPair(
+            partition: partition, peer: peer, isUnderWay: isUnderWay, isVerified: isVerified,
+            equalNs: equalNs > 0 ? equalNs : nil, sinceNs: sinceNs,
+            differsNs: differsNs > 0 ? differsNs : nil, obstacle: reason, work: work)
+    }
+
+    /// The tree that the pair is compared by; nil while it is not known.
+    func tree(in trees: Forest) -> SumTree? { trees[partition, share] }
+}

@@ -1,0 +1,52 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletRecords
+
+/// A bound of the timestamps that a shard has stored, kept with the data.
+///
+/// A tombstone has no timestamp, and a hybrid clock starts again in each run. Without this record a
+/// node that restarts could not tell a purge how late the values were that it has deleted.
+///
+/// On disk, in the meta family. Never reorder or reuse:
+///
+///     key    "stamp-mark", u16 the shard (big endian)
+///     value  u64 ms since 1970 (big endian)
+public struct TimestampHighWaterMark: Sendable {
+    public static let keysStart = Array("stamp-mark".utf8)
+    public static let keysEnd = Array("stamp-marl".utf8)
+    /// How far a record reaches past the timestamp that caused it, at most.
+    private static let stepMsMax: UInt64 = 5000
+
+    /// The bound of earlier runs.
+    private var earlierMs: UInt64
+    private var storedMs: UInt64 = 0
+
+    init(earlierMs: UInt64) { self.earlierMs = earlierMs }
+
+    /// The bound that the records' values tell together: the node may have other shards by now.
+    public static func latestMs(in values: [[UInt8]]) -> UInt64 {
+        values.reduce(0) { latestMs, value in
+            var reader = ByteReader(value)
+            return max(latestMs, (try? reader.readBigEndian()) ?? 0)
+        }
+    }
+
+    /// No timestamp of an earlier run is later, unless no node would accept it.
+    func earlierMs(limit: Timestamp) -> UInt64 { min(earlierMs, limit.wallMs) }
+
+    /// A clock that was far ahead in an earlier run must not delay purges until that time comes.
+    mutating func settle(limit: Timestamp) { earlierMs = earlierMs(limit: limit) }
+
+    /// The record that a batch with timestamps up to `latestMs` needs; nil if the last one does.
+    mutating func change(covering latestMs: UInt64, _ settings: ShardSettings) -> WriteBatch.Change?
+    {
+        guard latestMs > storedMs else { return nil }
+        // Little enough to be over before a round's rest is.
+        let stepMs = min(settings.purgeRestNs / 4_000_000, Self.stepMsMax)
+        storedMs = max(latestMs + stepMs, earlierMs)
+        var (key, value) = (Self.keysStart, [UInt8]())
+        key.appendBigEndian(UInt16(settings.shard))
+        value.appendBigEndian(storedMs)
+        return .put(.meta, key: key, value: value)
+    }
+}

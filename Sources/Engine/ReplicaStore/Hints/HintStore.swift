@@ -1,0 +1,522 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Stores hints for unreachable replicas, within bounds.
+///
+/// A task on a key waits until the key's hints are in memory; results arrive in `reports`. Each
+/// target has an account per partition, written in the same batch as its hints, so that neither the
+/// bounds nor a start need to read the hints.
+struct HintStore: Sendable {
+    /// Hints that wait for a read of what is stored already; as many as events that wait for
+    /// objects.
+    private static let tasksMax = 65_536
+    /// Bytes of the records among them, as of the values among those events.
+    private static let taskBytesMax = ShardSettings.parkedBytesMax
+    /// Loads that are asked for again in one tick: more would only be refused again.
+    private static let retriesMax = 256
+    /// So often an account is stored that nothing changes: a later run counts on from there.
+    private static let ageStoreMs: Int64 = 3_600_000
+
+    private(set) var accounts = HintAccounts()
+    /// What a delivery must not remove.
+    private(set) var changes = HintChanges()
+    var reports = Outbox<HintReport>()
+    private var cache = HintCache()
+    private var loads = HintLoads()
+    /// The last batch that removes hints: reads wait until it is written.
+    private var dropBatch: UInt64 = 0
+    /// Askers whose hints are stored and not yet as safe as they want, in their order.
+    private var unanswered: [Unanswered] = []
+
+    /// A waiter whose hint is stored but not yet safe.
+    private struct Unanswered: Sendable {
+        let receipt: HintTask.Receipt
+        let target: NodeNumber
+        let position: Position
+        let hold: Hold
+    }
+
+    func isAwaited(load token: UInt64) -> Bool { loads.isAwaited(token) }
+
+    /// Whether there are no hints of the partition, for anybody, nor will be by what waits here.
+    func keepsNothing(of partition: PartitionID) -> Bool {
+        accounts.targets(in: partition).isEmpty && loads.count == 0
+    }
+
+    /// Whether it is known in memory which hints the key has.
+    func isKnown(_ key: ObjectKey) -> Bool { cache[key] != nil }
+
+    /// All that hints tell of the key, where that is in memory, and the batch of their last change;
+    /// where that is not, it is written at least.
+    func object(of key: ObjectKey, _ context: inout ShardContext) -> (Object, batch: UInt64) {
+        let known = cache[key] ?? HintCache.KeyHints(batch: context.batches.written)
+        return (known.merged(&context), known.batch)
+    }
+
+    /// Somebody reads hints to hand them over, or nobody does.
+    mutating func watchChanges(_ isWatched: Bool) { changes.watch(isWatched) }
+
+    // MARK: Tasks
+
+    /// Carries a task out, once it is known which hints the key has.
+    mutating func carryOut(_ task: HintTask, _ key: ObjectKey, _ context: inout ShardContext) {
+        let partition = context.routing.partition(of: key)
+        guard cache[key] == nil else { return carryOut(task, key, partition, &context) }
+        guard loads.count < Self.tasksMax, loads.bytes < Self.taskBytesMax else {
+            return abandon(task, key, partition, .overloaded, &context)
+        }
+        if loads.join(key, task) { return }
+        let targets = accounts.targets(in: partition)
+        guard targets.isEmpty else { return load(key, targets, [task], &context) }
+        cache.insert(key, HintCache.KeyHints(), writtenBatch: context.batches.written)
+        carryOut(task, key, partition, &context)
+    }
+
+    private mutating func load(
+        _ key: ObjectKey, _ targets: [NodeNumber], _ tasks: [HintTask],
+        _ context: inout ShardContext
+    ) {
+        let token = loads.begin(key, targets, tasks)
+        ask(for: key, targets, token, &context)
+    }
+
+    private func ask(
+        for key: ObjectKey, _ targets: [NodeNumber], _ token: UInt64, _ context: inout ShardContext
+    ) {
+        // What removes hints must be written before they are looked for.
+        let hold = context.batches.left(of: Hold(batch: dropBatch, isDurable: false))
+        context.effects.append(
+            .read(
+                InlineFirst(targets.lazy.map { HintRecord.key($0, key) }),
+                ReadToken(.hints, token), for: nil, after: hold))
+    }
+
+    /// Asks again for what the storage had no room for. Called every tick.
+    mutating func retryLoads(_ context: inout ShardContext) {
+        guard !loads.postponed.isEmpty else { return }
+        for (token, load) in loads.takePostponed(max: Self.retriesMax) {
+            ask(for: load.key, load.targets, token, &context)
+        }
+    }
+
+    /// The storage had no room for a load. Tasks with a waiter are refused. Other hints keep
+    /// waiting, since no other node has them.
+    private mutating func postpone(_ token: UInt64, _ context: inout ShardContext) {
+        // A flush may have cancelled the load.
+        guard let (refused, key) = loads.postpone(token) else { return }
+        let partition = context.routing.partition(of: key)
+        for task in refused { abandon(task, key, partition, .overloaded, &context) }
+    }
+
+    mutating func finishLoad(_ token: UInt64, _ result: ReadOutcome, _ context: inout ShardContext)
+    {
+        if case .overloaded = result { return postpone(token, &context) }
+        // A flush may have cancelled the load.
+        guard let (loaded, isStale) = loads.end(token) else { return }
+        let partition = context.routing.partition(of: loaded.key)
+        guard !isStale else {
+            return load(loaded.key, accounts.targets(in: partition), loaded.tasks, &context)
+        }
+        var entry = HintCache.KeyHints()
+        if case .values(let values) = result {
+            for (target, value) in zip(loaded.targets, values) {
+                guard let value else { continue }
+                if let copy = decode(value, loaded.key, of: target, &context) {
+                    entry.copies.append(copy)
+                } else {
+                    noteLoss(target, partition, &context)
+                }
+            }
+        } else {
+            for target in loaded.targets { noteLoss(target, partition, &context) }
+        }
+        // What was read may be written and not yet durable.
+        entry.batch = context.batches.written
+        cache.insert(loaded.key, entry, writtenBatch: context.batches.written)
+        settleStamps(of: loaded.key, partition, &context)
+        for task in loaded.tasks { carryOut(task, loaded.key, &context) }
+    }
+
+    private func decode(
+        _ value: [UInt8], _ key: ObjectKey, of target: NodeNumber, _ context: inout ShardContext
+    ) -> HintCache.Copy? {
+        guard let hint = try? HintRecord.parseValue(value),
+            var object = try? Object(decoding: hint.record)
+        else { return nil }
+        // Earlier releases left it behind where they ended between hearing of a flush and dropping
+        // what it covers.
+        let flushStamp = context.routing.flushStamp
+        if flushStamp > .zero { object.dropEntries(upTo: flushStamp) }
+        let size = HintRecord.key(target, key).count + value.count
+        return HintCache.Copy(target: target, object: object, size: size)
+    }
+
+    private mutating func carryOut(
+        _ task: HintTask, _ key: ObjectKey, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        switch task {
+        case .keep(let record, let target, let receipt):
+            keep(record, key, for: target, receipt, task, partition, &context)
+        case .read(let token):
+            reports.post(.finished(token, .read(cache[key] ?? .init())), &context)
+        case .settle: settleStamps(of: key, partition, &context)
+        }
+    }
+
+    /// A task that cannot be carried out. A hint that this node would have kept is lost, and its
+    /// target marked as behind.
+    private mutating func abandon(
+        _ task: HintTask, _ key: ObjectKey, _ partition: PartitionID,
+        _ refusal: StoreRefusal, _ context: inout ShardContext
+    ) {
+        switch task {
+        case .keep(_, let target, nil): noteLoss(target, partition, &context)
+        case .keep(_, _, let receipt?):
+            reports.post(.finished(receipt.token, .refused(refusal)), &context)
+        case .read(let token): reports.post(.finished(token, .refused(refusal)), &context)
+        case .settle: break
+        }
+    }
+
+    // MARK: Keeping
+
+    private mutating func keep(
+        _ record: [UInt8], _ key: ObjectKey, for target: NodeNumber, _ receipt: HintTask.Receipt?,
+        _ task: HintTask, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        guard let object = try? Object(decoding: record) else {
+            context.counters.corruptRecords += 1
+            return abandon(task, key, partition, .corrupt, &context)
+        }
+        guard context.clock.accepts(object.latestStamp, context.now) else {
+            context.counters.stampsRefused += 1
+            return abandon(task, key, partition, .clock, &context)
+        }
+        if receipt?.isLocalWrite == false, context.isSpaceLow,
+            object.isLive(nowMs: context.now.wallMs)
+        {
+            return abandon(task, key, partition, .diskFull, &context)
+        }
+        store(object, record, key, target, partition, &context)
+        guard let receipt else { return }
+        // One that its own bound has dropped again is nowhere.
+        guard accounts.account(target, partition).records > 0 else {
+            return abandon(task, key, partition, .overloaded, &context)
+        }
+        answer(receipt, key, target, &context)
+    }
+
+    /// Merges an object into the hint for `target` and stores what has changed.
+    private mutating func store(
+        _ object: Object, _ record: [UInt8], _ key: ObjectKey, _ target: NodeNumber,
+        _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        var stored = record
+        var sizeBefore: Int?
+        let nowMs = context.expiredMs
+        let isChanged = cache.update(key) { entry in
+            guard let index = entry.copies.firstIndex(where: { $0.target == target }) else {
+                entry.copies.append(HintCache.Copy(target: target, object: object, size: 0))
+                return true
+            }
+            sizeBefore = entry.copies[index].size
+            guard entry.copies[index].object.merge(object, nowMs: nowMs) else { return false }
+            if entry.copies[index].object != object {
+                stored = entry.copies[index].object.encoded()
+            }
+            return true
+        }
+        // The stored hint may include it already.
+        guard isChanged == true else { return }
+        context.counters.hintsStored += 1
+        var account = accounts.account(target, partition)
+        if account.records == 0 { account.oldestMs = context.now.monotonicMs }
+        let name = HintRecord.key(target, key)
+        let value = HintRecord.value(sinceMs: context.now.wallMs, record: stored)
+        let size = name.count + value.count
+        account.records += sizeBefore == nil ? 1 : 0
+        account.bytes += size - (sizeBefore ?? 0)
+        let number = context.batches.open
+        _ = cache.update(key) { entry in
+            entry.batch = number
+            for index in entry.copies.indices where entry.copies[index].target == target {
+                entry.copies[index].size = size
+            }
+        }
+        changes.note(key, of: target)
+        context.effects.append(.write(.put(.hints, key: name, value: value)))
+        keep(account, of: target, partition, &context)
+        enforceBounds(&context)
+    }
+
+    /// Lets the hint count. Where its batch is still open the answer waits for the batch: a later
+    /// hint may yet drop this one in it.
+    private mutating func answer(
+        _ receipt: HintTask.Receipt, _ key: ObjectKey, _ target: NodeNumber,
+        _ context: inout ShardContext
+    ) {
+        let isDurable = context.settings.acknowledgesDurable || receipt.wantsDurability
+        if isDurable { context.syncSoon() }
+        let batch = cache[key]?.batch ?? context.batches.open
+        let hold = Hold(batch: batch, isDurable: isDurable)
+        var isSafe = context.batches.isReached(hold)
+        if injected(.standInCountsEarly), receipt.isLocalWrite { isSafe = true }
+        if injected(.hintsBeforeStoring), !receipt.isLocalWrite { isSafe = true }
+        guard isSafe else {
+            return unanswered.append(
+                Unanswered(receipt: receipt, target: target, position: key.position, hold: hold))
+        }
+        reports.post(.finished(receipt.token, .stored(isDurable: isDurable)), &context)
+    }
+
+    /// Hints whose batches are as safe now as whoever asked for them wants.
+    mutating func answerStored(_ context: inout ShardContext) {
+        guard !unanswered.isEmpty else { return }
+        let all = unanswered
+        unanswered = all.filter { !context.batches.isReached($0.hold) }
+        for one in all where context.batches.isReached(one.hold) {
+            reports.post(
+                .finished(one.receipt.token, .stored(isDurable: one.hold.isDurable)), &context)
+        }
+    }
+
+    /// Hints that were stored a moment ago are dropped: nobody is to count them.
+    private mutating func refuseUnanswered(
+        _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        guard !unanswered.isEmpty else { return }
+        let positions = context.routing.partitioning.positions(of: partition)
+        let dropped = unanswered.filter { $0.target == target && positions.contains($0.position) }
+        unanswered.removeAll { $0.target == target && positions.contains($0.position) }
+        for one in dropped {
+            reports.post(.finished(one.receipt.token, .refused(.overloaded)), &context)
+        }
+    }
+
+    /// The same for the hints of a key as for its object: see `ReplicaStore`. Those for others are
+    /// then taken.
+    private mutating func settleStamps(
+        of key: ObjectKey, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        // Without the common time, no timestamp can be judged.
+        guard context.clock.isSound else { return }
+        let limit = context.clock.stampLimit(context.now)
+        let (least, number, wallMs) = (
+            context.clock.settledStamp, context.batches.open, context.now.wallMs
+        )
+        for place in cache[key]?.copies.indices ?? 0..<0 {
+            let settled = cache.update(key) { entry -> (HintCache.Copy, [UInt8], Int)? in
+                let before = entry.copies[place].size
+                guard entry.copies[place].object.settleStamps(past: limit, to: least) else {
+                    return nil
+                }
+                let record = entry.copies[place].object.encoded()
+                let value = HintRecord.value(sinceMs: wallMs, record: record)
+                let name = HintRecord.key(entry.copies[place].target, key)
+                entry.copies[place].size = name.count + value.count
+                entry.batch = number
+                return (entry.copies[place], value, name.count + value.count - before)
+            }
+            guard let (copy, value, growth) = settled ?? nil else { continue }
+            context.counters.stampsSettled += 1
+            changes.note(key, of: copy.target)
+            let name = HintRecord.key(copy.target, key)
+            context.effects.append(.write(.put(.hints, key: name, value: value)))
+            var account = accounts.account(copy.target, partition)
+            account.bytes += growth
+            keep(account, of: copy.target, partition, &context)
+        }
+    }
+
+    // MARK: Removing
+
+    /// The target has what was read at change `since`: what has not changed since goes. `account`
+    /// is to be kept by the caller.
+    func isAsRead(_ key: ObjectKey, of target: NodeNumber, since: UInt64) -> Bool {
+        !changes.hasChanged(key, of: target, since: since) && !loads.isLoading(key)
+    }
+
+    mutating func remove(_ key: ObjectKey, of target: NodeNumber, _ context: inout ShardContext) {
+        let number = context.batches.open
+        _ = cache.update(key) { entry in
+            entry.copies.removeAll { $0.target == target }
+            entry.batch = number
+        }
+        context.batches.noteStore()
+        dropBatch = number
+        context.effects.append(.write(.delete(.hints, key: HintRecord.key(target, key))))
+    }
+
+    // MARK: Accounts and bounds
+
+    /// What the node's storage says of earlier runs. Comes once, before everything else.
+    mutating func start(with records: [HintAccountRecord], _ context: inout ShardContext) {
+        if injected(.forgetsHintsAtStart) { return }
+        for record in records {
+            // One that cannot be read still says that there may be hints: a delivery finds them.
+            let account =
+                (try? HintAccounts.Account(
+                    decoding: record.value, now: context.now,
+                    ageMsMax: context.settings.hintAgeMsMax / 2))
+                ?? HintAccounts.Account(records: 1, bytes: 0, oldestMs: context.now.monotonicMs)
+            takeOver(account, of: record.target, record.partition, &context)
+        }
+    }
+
+    mutating func split(_ split: Split, _ context: inout ShardContext) {
+        let earlier = exchange(&accounts, with: HintAccounts())
+        for target in earlier.targets {
+            for partition in split.earlier.all where !earlier.account(target, partition).isBlank {
+                let name = split.earlier.name(of: partition)
+                takeOver(earlier.account(target, partition), of: target, name, &context)
+            }
+        }
+    }
+
+    /// Takes in an account that is stored under this name. Where its partition was split since,
+    /// any part may have all of its hints: none is passed over then, and delivering sets it right.
+    private mutating func takeOver(
+        _ account: HintAccounts.Account, of target: NodeNumber, _ name: PartitionName,
+        _ context: inout ShardContext
+    ) {
+        let partitioning = context.routing.partitioning
+        let parts = partitioning.partitions(named: name)
+        let isRenamed = parts.map(partitioning.name) != [name]
+        for part in parts {
+            if injected(.splitStrandsHints), part != parts[0] { break }
+            accounts.update(target, part, partitions: partitioning.count) {
+                $0.add(account, parts: parts.count)
+            }
+            if isRenamed { keep(accounts.account(target, part), of: target, part, &context) }
+        }
+        guard isRenamed, !parts.isEmpty else { return }
+        context.effects.append(.write(.delete(.hints, key: HintRecord.accountKey(target, name))))
+    }
+
+    /// Puts an account into memory and into this pass's batch.
+    mutating func keep(
+        _ account: HintAccounts.Account, of target: NodeNumber, _ partition: PartitionID,
+        _ context: inout ShardContext
+    ) {
+        var account = account
+        account.storedMs = context.now.monotonicMs
+        // After a split it is a guess.
+        account.bytes = max(0, account.bytes)
+        accounts.update(target, partition, partitions: context.routing.partitioning.count) {
+            $0 = account
+        }
+        context.batches.noteStore()
+        let key = HintRecord.accountKey(target, context.routing.partitioning.name(of: partition))
+        if account.isBlank {
+            context.effects.append(.write(.delete(.hints, key: key)))
+        } else {
+            let value = account.encoded(now: context.now)
+            context.effects.append(.write(.put(.hints, key: key, value: value)))
+        }
+    }
+
+    /// `target` misses something that nobody here will bring it.
+    private mutating func noteLoss(
+        _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        context.counters.hintsDropped += 1
+        markDirty(target, partition, &context)
+    }
+
+    /// `target` may miss something that no hint tells of: anti-entropy is to look there.
+    mutating func markDirty(
+        _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        var account = accounts.account(target, partition)
+        guard account.dirtySinceMs == 0 else { return }
+        account.dirtySinceMs = context.now.wallMs
+        keep(account, of: target, partition, &context)
+    }
+
+    /// Drops the oldest queues until the rest is within the bound of bytes. Live writes are never
+    /// refused because of hints.
+    private mutating func enforceBounds(_ context: inout ShardContext) {
+        while accounts.bytes > context.settings.hintBytesMax, let oldest = accounts.oldest {
+            drop(oldest.target, oldest.partition, .bytes, &context)
+        }
+    }
+
+    /// The node holds all that this one does of the partition, whatever was dropped before.
+    mutating func noteEqual(
+        _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
+    ) {
+        var account = accounts.account(target, partition)
+        guard account.dirtySinceMs > 0 else { return }
+        account.dirtySinceMs = 0
+        keep(account, of: target, partition, &context)
+    }
+
+    /// The same for the bound of age. Called every second.
+    mutating func enforceAge(_ context: inout ShardContext) {
+        let nowMs = context.now.monotonicMs
+        let ageMsMax = Int64(clamping: min(context.settings.hintAgeMsMax, 1 << 50))
+        while let oldest = accounts.oldest, oldest.account.oldestMs + ageMsMax < nowMs {
+            drop(oldest.target, oldest.partition, .age, &context)
+        }
+        guard let stale = accounts.unstored(since: nowMs - Self.ageStoreMs) else { return }
+        keep(stale.account, of: stale.target, stale.partition, &context)
+    }
+
+    /// Gives the hints of one partition for one node up and digests the node as behind there.
+    private mutating func drop(
+        _ target: NodeNumber, _ partition: PartitionID, _ bound: HintNotice.Bound,
+        _ context: inout ShardContext
+    ) {
+        let account = accounts.account(target, partition)
+        context.counters.hintsDropped += UInt64(account.records)
+        context.counters.hintRangesDropped += 1
+        let dirtySinceMs = account.dirtySinceMs > 0 ? account.dirtySinceMs : context.now.wallMs
+        removeAll(target, partition, dirtySinceMs: dirtySinceMs, &context)
+        refuseUnanswered(target, partition, &context)
+        reports.post(.dropped(target, partition), &context)
+        context.effects.append(
+            .hintNotice(.dropped(target, partition, records: account.records, past: bound)))
+    }
+
+    private mutating func removeAll(
+        _ target: NodeNumber, _ partition: PartitionID, dirtySinceMs: UInt64,
+        _ context: inout ShardContext
+    ) {
+        // Which of the keys in memory are concerned is not worth looking for.
+        cache.removeAll()
+        loads.makeStale()
+        changes.forgetAll()
+        let range = HintRecord.range(target, context.routing.partitioning.positions(of: partition))
+        context.effects.append(.write(.deleteRange(.hints, from: range.start, to: range.end)))
+        var account = HintAccounts.Account()
+        account.dirtySinceMs = dirtySinceMs
+        keep(account, of: target, partition, &context)
+        dropBatch = context.batches.open
+    }
+
+    /// What waits to be kept is older than the flush, too.
+    private mutating func dropWaiting(_ context: inout ShardContext) {
+        for load in loads.takeAll() {
+            let partition = context.routing.partition(of: load.key)
+            for task in load.tasks {
+                if case .keep(_, _, nil) = task { continue }
+                abandon(task, load.key, partition, .flushed, &context)
+            }
+        }
+    }
+
+    /// A flush drops hints as well, and nobody is behind any more.
+    mutating func dropAll(_ context: inout ShardContext) {
+        dropWaiting(&context)
+        for target in accounts.targets {
+            for partition in context.routing.partitioning.all {
+                guard !accounts.account(target, partition).isBlank else { continue }
+                removeAll(target, partition, dirtySinceMs: 0, &context)
+            }
+        }
+    }
+}

@@ -1,0 +1,399 @@
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// The decoded objects that a shard holds in memory, bounded in bytes.
+///
+/// Every read and every write goes through it: a write reads before it writes, and a pass's stores
+/// are not in RocksDB before the pass ends. Absent keys are held too, so that a new key costs one
+/// look-up. Replacement is CLOCK (a second chance for what was used since the hand came by).
+///
+/// Invariant: a slot that is pinned, or whose last store is not yet written, is never evicted; a
+/// read of RocksDB in between would bring back the past.
+/// Confined to its shard.
+struct ObjectCache {
+
+    /// An entry's cost besides its bytes: the entry, its callers' state (see `CacheHandle`), its
+    /// share of the table, and two array headers.
+    private static let overhead = MemoryLayout<CacheEntry>.stride + 24 + 16 + 2 * 48
+    /// How many slots one insertion looks at: bounds the pause, and amortises to eviction's pace.
+    private static let evictionStepsMax = 32
+    /// An object of so many bytes is large: thousands of small ones make room for it.
+    private static let largeMin = 64 << 10
+    /// How many large ones an insertion looks at, once the cache is past its bound by an eighth.
+    private static let largeStepsMax = 512
+    /// Slots come in pages, so that growing copies none: 1024 of them are 160 KiB.
+    private static let pageBits = 10
+    private static let pageMask = 1 << pageBits - 1
+
+    private var pages: [[CacheEntry]] = []
+    private(set) var slotCount = 0
+    /// Open addressing over the position's low bits. An entry is a tag (upper half: more bits of
+    /// the position) and a slot's index, so that a probe which does not match touches no cached.
+    private var table: [UInt64]
+    private var mask: Int
+    private var free: [UInt32] = []
+    private var hand = 0
+    /// The slots of large objects, in no order. They are few, and found among a million small ones
+    /// by nobody who looks at some slots only.
+    private var large: [UInt32] = []
+    private var largeHand = 0
+    private(set) var bytes = 0
+    private(set) var count = 0
+    /// The slot that is looked at next for keys that are others' now; nil where there are none.
+    private var sweepNext: Int?
+    /// The first slot that was due and had a request in flight: the next round begins there.
+    private var sweepHeld: Int?
+    /// Where keys have become others' since a sweep has last come to its end.
+    private var unswept: [ClosedRange<Position>] = []
+    var bytesMax: Int
+
+    private static let vacant = UInt64.max
+    private static let tableSizeMin = 1024
+
+    init(bytesMax: Int) {
+        self.bytesMax = bytesMax
+        mask = Self.tableSizeMin - 1
+        table = [UInt64](repeating: Self.vacant, count: Self.tableSizeMin)
+    }
+
+    /// The slot of `key`, marked as used; nil when it is not held.
+    mutating func find(_ key: ObjectKey) -> CacheHandle? {
+        let tag = Self.tag(of: key.position)
+        var probe = home(of: key.position)
+        while true {
+            let entry = table[probe]
+            if entry == Self.vacant { return nil }
+            if entry >> 32 == tag {
+                let index = Int(UInt32(truncatingIfNeeded: entry))
+                if pages[index >> Self.pageBits][index & Self.pageMask].key == key {
+                    pages[index >> Self.pageBits][index & Self.pageMask].isUsedSince = true
+                    return CacheHandle(index)
+                }
+            }
+            probe = (probe + 1) & mask
+        }
+    }
+
+    /// Works on a cached in place. Call `resize` when the object has changed.
+    ///
+    /// A getter, not a `_read`: this compiler goes on reading what a coroutine has yielded after it
+    /// has ended (found by the address sanitizer). Inlined, it loads only what is asked for.
+    subscript(handle: CacheHandle) -> CacheEntry {
+        @inline(__always) get { self[handle.index] }
+        @inline(__always) _modify { yield &self[handle.index] }
+    }
+
+    private subscript(index: Int) -> CacheEntry {
+        get { pages[index >> Self.pageBits][index & Self.pageMask] }
+        _modify { yield &pages[index >> Self.pageBits][index & Self.pageMask] }
+    }
+
+    /// Looks at a cached in place: the subscript would copy, and count references to, all of it.
+    ///
+    /// Mutating, for only what nobody else can change is not copied.
+    @inline(__always)
+    mutating func look<Result>(_ handle: CacheHandle, _ body: (inout CacheEntry) -> Result)
+        -> Result
+    {
+        look(handle.index, body)
+    }
+
+    private mutating func look<Result>(_ index: Int, _ body: (inout CacheEntry) -> Result) -> Result
+    {
+        body(&pages[index >> Self.pageBits][index & Self.pageMask])
+    }
+
+    /// Takes in an object that is not held yet and returns its cached.
+    mutating func insert(_ key: ObjectKey, _ object: Object, writtenBatch: UInt64) -> CacheHandle {
+        var cached = CacheEntry(key: key, object: object)
+        cached.size = Int32(clamping: Self.size(of: key, object))
+        evict(writtenBatch: writtenBatch, toFit: Int(cached.size))
+        bytes += Int(cached.size)
+        count += 1
+        let index: Int
+        if let reused = free.popLast() {
+            index = Int(reused)
+            self[index] = cached
+        } else {
+            index = slotCount
+            if index & Self.pageMask == 0 {
+                var page: [CacheEntry] = []
+                page.reserveCapacity(1 << Self.pageBits)
+                pages.append(page)
+            }
+            pages[index >> Self.pageBits].append(cached)
+            slotCount += 1
+        }
+        if cached.size >= Self.largeMin { list(index) }
+        if 2 * count > mask + 1 {
+            grow()
+        } else {
+            link(index)
+        }
+        return CacheHandle(index)
+    }
+
+    /// Accounts for a changed object, whose store is not written yet.
+    mutating func resize(_ handle: CacheHandle, writtenBatch: UInt64) {
+        let index = handle.index
+        var mustMove = false
+        bytes += look(index) { cached in
+            let before = Int(cached.size)
+            cached.size = Int32(clamping: Self.size(of: cached.key, cached.object))
+            mustMove = (cached.size >= Self.largeMin) != (cached.largePlace >= 0)
+            return Int(cached.size) - before
+        }
+        if mustMove {
+            if self[index].largePlace < 0 { list(index) } else { unlist(index) }
+        }
+        // Objects that grow in place insert nothing.
+        evict(writtenBatch: writtenBatch)
+    }
+
+    mutating func removeAll() {
+        for index in 0..<slotCount {
+            invariant(self[index].pins == 0, "cache emptied under a request")
+        }
+        self = ObjectCache(bytesMax: bytesMax)
+    }
+
+    /// Removes what is used by nobody, and for whose position and last batch `isConcerned` holds.
+    ///
+    /// - Returns: the positions of concerned objects that stay because they are pinned.
+    @discardableResult
+    mutating func removeWritten(
+        in slots: Range<Int>, where isConcerned: (Position, UInt64) -> Bool
+    ) -> [Position] {
+        var pinned: [Position] = []
+        for index in slots {
+            let isDue = look(index) { cached in
+                cached.isOccupied && !cached.isFallback
+                    && isConcerned(cached.key.position, cached.batch)
+            }
+            guard isDue else { continue }
+            if self[index].pins == 0 {
+                remove(index)
+            } else {
+                pinned.append(self[index].key.position)
+            }
+        }
+        return pinned
+    }
+
+    var isSweeping: Bool { sweepNext != nil }
+
+    /// These keys have moved away: the next calls of `sweep` evict them.
+    mutating func beginSweep(of arcs: [ClosedRange<Position>]) {
+        (sweepNext, sweepHeld) = (0, nil)
+        unswept += arcs
+    }
+
+    /// Whether some of these may be left at the positions.
+    func isUnswept(_ arc: ClosedRange<Position>) -> Bool { unswept.contains(where: arc.overlaps) }
+
+    /// Removes the slots of keys at such positions, as far as so many steps go.
+    mutating func sweep(_ steps: Int, where isGone: (Position) -> Bool) {
+        // No sweep is running.
+        guard let first = sweepNext else { return }
+        let end = first + min(steps, slotCount - first)
+        for index in first..<end {
+            let isDue = look(index) { cached in
+                cached.isOccupied && !cached.isFallback && isGone(cached.key.position)
+            }
+            guard isDue else { continue }
+            if self[index].pins == 0 { remove(index) } else { sweepHeld = sweepHeld ?? index }
+        }
+        if end < slotCount {
+            sweepNext = end
+        } else {
+            (sweepNext, sweepHeld) = (sweepHeld, nil)
+            if sweepNext == nil { unswept = [] }
+        }
+    }
+
+    private static func size(of key: ObjectKey, _ object: Object) -> Int {
+        overhead + key.bytes.count + object.payloadSize + 16 * (object.context.actorCount - 1)
+            + MemoryLayout<Entry>.stride * (object.entries.count - 1)
+            + MemoryLayout<CounterMark>.stride * object.covered.count
+    }
+
+    private func home(of position: Position) -> Int {
+        // The upper bits are the slot, which a shard has few of; the hash is in the lower ones.
+        Int(truncatingIfNeeded: position.rawValue) & mask
+    }
+
+    private static func tag(of position: Position) -> UInt64 {
+        position.rawValue >> 18 & 0xFFFF_FFFF
+    }
+
+    private mutating func link(_ index: Int) {
+        let position = self[index].key.position
+        var probe = home(of: position)
+        while table[probe] != Self.vacant { probe = (probe + 1) & mask }
+        table[probe] = Self.tag(of: position) << 32 | UInt64(index)
+    }
+
+    /// Doubles the table and links every slot again.
+    private mutating func grow() {
+        mask = 2 * mask + 1
+        table = [UInt64](repeating: Self.vacant, count: mask + 1)
+        for index in 0..<slotCount where self[index].isOccupied { link(index) }
+    }
+
+    /// Evicts what insertions could not, because it was pinned or unwritten. Call it regularly.
+    mutating func settle(writtenBatch: UInt64) {
+        if bytes > bytesMax { evict(writtenBatch: writtenBatch) }
+    }
+
+    private mutating func evict(writtenBatch: UInt64, toFit size: Int = 0) {
+        var steps = 0
+        while bytes + size > bytesMax, steps < Self.evictionStepsMax, slotCount > 0 {
+            steps += 1
+            hand = hand + 1 < slotCount ? hand + 1 : 0
+            tryToEvict(hand, writtenBatch)
+        }
+        guard bytes + size - bytesMax > bytesMax / 8 else { return }
+        steps = 0
+        while bytes + size > bytesMax, steps < Self.largeStepsMax, !large.isEmpty {
+            steps += 1
+            largeHand = largeHand + 1 < large.count ? largeHand + 1 : 0
+            tryToEvict(Int(large[largeHand]), writtenBatch)
+        }
+    }
+
+    private mutating func tryToEvict(_ index: Int, _ writtenBatch: UInt64) {
+        guard self[index].isOccupied, self[index].pins == 0, self[index].batch <= writtenBatch
+        else { return }
+        if self[index].isUsedSince {
+            self[index].isUsedSince = false
+        } else {
+            remove(index)
+        }
+    }
+
+    private mutating func list(_ index: Int) {
+        self[index].largePlace = Int32(large.count)
+        large.append(UInt32(index))
+    }
+
+    /// The last one takes its place.
+    private mutating func unlist(_ index: Int) {
+        let place = Int(self[index].largePlace)
+        // Small entries are not listed.
+        guard place >= 0 else { return }
+        let last = large.removeLast()
+        self[index].largePlace = -1
+        guard place < large.count else { return }
+        large[place] = last
+        self[Int(last)].largePlace = Int32(place)
+    }
+
+    /// Removes a slot; later entries of its probe run move back (Knuth 6.4, algorithm R).
+    private mutating func remove(_ index: Int) {
+        invariant(self[index].isOccupied && self[index].pins == 0, "removed a free or pinned entry")
+        var probe = home(of: self[index].key.position)
+        while UInt32(truncatingIfNeeded: table[probe]) != UInt32(index) {
+            probe = (probe + 1) & mask
+        }
+        var hole = probe
+        var next = (probe + 1) & mask
+        while table[next] != Self.vacant {
+            let moved = Int(UInt32(truncatingIfNeeded: table[next]))
+            let wanted = home(of: self[moved].key.position)
+            if (next - wanted) & mask >= (next - hole) & mask {
+                table[hole] = table[next]
+                hole = next
+            }
+            next = (next + 1) & mask
+        }
+        table[hole] = Self.vacant
+        unlist(index)
+        bytes -= Int(self[index].size)
+        count -= 1
+        self[index] = CacheEntry(
+            key: ObjectKey(position: Position(rawValue: 0), bytes: []), object: Object())
+        self[index].isOccupied = false
+        free.append(UInt32(index))
+    }
+}
+
+extension ObjectKey {
+    /// The cache key of the fallback copy. No real key has it, since a position follows from the
+    /// key's bytes.
+    var ofFallback: ObjectKey {
+        ObjectKey(position: Position(rawValue: ~position.rawValue), bytes: bytes)
+    }
+}
+
+/// One key in the cache.
+struct CacheEntry {
+    var key: ObjectKey
+    var object: Object
+    /// The batch that holds the last store of this object; 0 when it came from storage.
+    var batch: UInt64 = 0
+    /// What the partition's Merkle tree has counted for the key.
+    var digest = KeyMark.none
+    var size: Int32 = 0
+    /// What the partition's count of keys has for it. The object may change by several steps
+    /// before it is stored, and any of them may give it another deadline.
+    var counted = Lifetime.over
+    /// In-flight requests that count on the slot staying where it is.
+    var pins: Int32 = 0
+    /// The object before its first change since `retainSnapshot`.
+    var snapshot: ObjectSnapshot?
+    var wantsSnapshot = false
+    var isWatched = false
+    /// Whether a merge has left an entry of another node since the watch began.
+    var hasMergedRemoteValue = false
+    /// Whether the object has not been stored again since `trackChanges`.
+    var isUnchanged = false
+    var isUsedSince = true
+    var isOccupied = true
+    /// Made from hints, for a key of which this node is no primary. Never stored.
+    var isFallback = false
+    /// When a client last asked for the value here, in seconds since 1970, rounded up;
+    /// 0 for not known.
+    var usedSeconds: UInt32 = 0
+    /// Where it stands among the large ones; -1 for one that is not.
+    fileprivate var largePlace: Int32 = -1
+
+    init(key: ObjectKey, object: Object) {
+        self.key = key
+        self.object = object
+    }
+
+    /// The object is counted as it is now: returns what it was counted as so far, and that.
+    mutating func noteLifetime() -> (before: Lifetime, after: Lifetime) {
+        let before = exchange(&counted, with: object.lifetime)
+        return (before, counted)
+    }
+
+    /// Forgets the object, whose record is deleted in this batch. Returns what it was, and the
+    /// latest epoch of `node` that it had.
+    mutating func purge(
+        in batch: UInt64, by node: NodeNumber
+    ) -> (ObjectKey, KeyMark, ownEpochMs: UInt64) {
+        defer {
+            object = Object()
+            digest = .none
+            isUnchanged = false
+            self.batch = batch
+        }
+        return (key, digest, object.context.newestEpochMs(of: node))
+    }
+
+}
+
+/// Names a cache entry while it is pinned, or until the cache next changes. Indices are dense, so
+/// callers can keep state of their own in an array; entries are charged 24 bytes for that.
+struct CacheHandle: Sendable, Equatable {
+    private let raw: UInt32
+
+    fileprivate init(_ index: Int) { raw = UInt32(truncatingIfNeeded: index) }
+
+    var index: Int { Int(raw) }
+}

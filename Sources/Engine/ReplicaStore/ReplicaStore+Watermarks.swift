@@ -1,0 +1,54 @@
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPlacement
+
+/// Purge watermarks.
+extension ReplicaStore {
+    /// Tombstones of the partition are purged up to `cutMs`, in ms since 1970.
+    mutating func advanceWatermark(
+        of partition: PartitionID, to cutMs: UInt64, _ context: inout ShardContext
+    ) {
+        // The watermark may be that far already.
+        guard trees.advanceWatermark(of: partition, to: cutMs) else { return }
+        context.batches.noteStore()
+        passWatermark(of: partition, &context)
+    }
+
+    /// The partition's watermark is not the cluster's.
+    mutating func resetWatermark(of partition: PartitionID, _ context: inout ShardContext) {
+        if trees.resetWatermark(of: partition) { context.batches.noteStore() }
+    }
+
+    /// Makes future timestamps later than the watermark, even if the clock has gone back: an older
+    /// value that is missing somewhere is taken for purged.
+    func passWatermark(of partition: PartitionID, _ context: inout ShardContext) {
+        let cutMs = trees.whole.watermarkMs(of: partition)
+        if cutMs > 0 { _ = context.clock.accepts(Timestamp(wallMs: cutMs + 1), context.now) }
+    }
+
+    /// Removes values from the delta that are older than the watermark and unknown here: they were
+    /// purged.
+    mutating func dropPurged(of delta: inout Delta, handle: CacheHandle, _ context: ShardContext) {
+        let partition = context.routing.partition(of: cache[handle].key)
+        let cutMs = max(
+            trees.whole.watermarkMs(of: partition),
+            context.routing.unverified.watermarkMs(of: partition))
+        // Where clocks were set back since, what is written now may seem older.
+        guard cutMs > 0, cutMs <= context.now.wallMs else { return }
+        let known = withObject(handle) { $0.context }
+        if delta.head.forgetEntries(untilMs: cutMs, notIn: known) {
+            delta.headRecord = delta.head.encoded()
+        }
+    }
+
+    /// The actors of departed members that the object's context can do without.
+    static func retirableActors(in object: Object, departed: Set<NodeNumber>) -> [Actor] {
+        if injected(.retiresLiveActors) {
+            return object.context.entries.map(\.actor).filter { departed.contains($0.node) }
+        }
+        return object.idleActors(of: departed)
+    }
+}

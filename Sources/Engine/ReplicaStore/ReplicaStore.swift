@@ -1,0 +1,588 @@
+internal import MartletAntiEntropy
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// This shard's replicas: the object cache, loads, dots, merges, Merkle trees and hints.
+///
+/// The store knows none of its callers. They name an object by a `CacheHandle`, and wait for one
+/// with a `WaiterToken`, which comes back in a `LoadReport`. Every change goes into the open batch.
+///
+/// Confined to its shard.
+struct ReplicaStore: Sendable {
+    var cache: ObjectCache
+    var loads = LoadQueue()
+    var scans = RangeScans()
+    var dots: DotSource
+    var trees: Forest
+    var hints = HintStore()
+    var changes = ChangeFilter()
+    var staleEntries = StaleEntries()
+    /// Loads that end after a repair. `finishLoad` returns the others.
+    var reports = Outbox<LoadReport>()
+    private(set) var vnodes = Vnodes()
+    private(set) var siblings = SiblingArrivals()
+    private var highWaterMark: TimestampHighWaterMark
+    /// Whether the start has found partitions that may have moved to other nodes.
+    var mayHoldOthers = false
+
+    init(_ settings: ShardSettings, _ partitioning: Partitioning) {
+        dots = DotSource(settings)
+        highWaterMark = TimestampHighWaterMark(earlierMs: settings.stampsUsedMs)
+        cache = ObjectCache(bytesMax: settings.cacheBytesMax)
+        trees = Forest(partitioning, loop: settings.shard, loops: settings.shards)
+    }
+
+    // MARK: Finding
+
+    /// The entry of the key's object; nil where it is not in memory.
+    @inline(__always)
+    mutating func find(_ key: ObjectKey, _ context: inout ShardContext) -> CacheHandle? {
+        guard let handle = cache.find(key) else {
+            context.counters.cacheMisses += 1
+            return nil
+        }
+        context.counters.cacheHits += 1
+        // It may have been read, or written, when the members took a later time for the present.
+        if context.clock.isBehind(context.now) { settleStamps(handle: handle, &context) }
+        return handle
+    }
+
+    /// Like `find`, but counts neither a hit nor a miss.
+    mutating func peek(_ key: ObjectKey) -> CacheHandle? { cache.find(key) }
+
+    func size(of handle: CacheHandle?) -> Int { handle.map { Int(cache[$0].size) } ?? 0 }
+
+    /// Reads an object in place.
+    @inline(__always)
+    mutating func withObject<Result>(_ handle: CacheHandle, _ body: (Object) -> Result) -> Result {
+        cache.look(handle) { body($0.object) }
+    }
+
+    /// Reads an entry in place. `body` may change `usedSeconds` and nothing else.
+    @inline(__always)
+    mutating func withEntry<Result>(_ handle: CacheHandle, _ body: (inout CacheEntry) -> Result)
+        -> Result
+    {
+        cache.look(handle, body)
+    }
+
+    mutating func copy(of handle: CacheHandle) -> Object { withObject(handle) { $0 } }
+
+    mutating func isUnknown(of handle: CacheHandle) -> Bool { withObject(handle) { $0.isUnknown } }
+
+    /// The batch with the last change of the object.
+    @inline(__always)
+    func batch(of handle: CacheHandle) -> UInt64 { cache[handle].batch }
+
+    func digest(of handle: CacheHandle) -> KeyMark { cache[handle].digest }
+
+    /// Whether the entry is made from hints, for a key of which this node is no primary.
+    @inline(__always)
+    func isFallbackCopy(_ handle: CacheHandle) -> Bool { cache[handle].isFallback }
+
+    /// Keeps the entry in the cache, and its handle valid, until `unpin`.
+    mutating func pin(_ handle: CacheHandle) { cache.look(handle) { $0.pins += 1 } }
+
+    mutating func unpin(_ handle: CacheHandle) {
+        cache.look(handle) { entry in
+            invariant(entry.pins > 0, "the entry is not pinned")
+            entry.pins -= 1
+        }
+    }
+
+    // MARK: Writing
+
+    /// Applies a local write under a new dot, and stores it. Returns the dot and the record for the
+    /// other replicas.
+    mutating func apply(
+        _ mutation: ObjectMutation, to handle: CacheHandle, _ context: inout ShardContext
+    ) -> (record: [UInt8], dot: Dot) {
+        snapshotBeforeChange(handle)
+        let stamp = nextStamp(handle: handle, &context)
+        let dot: Dot
+        switch mutation {
+        case .plain(let plain):
+            dot = nextDot(handle: handle, seen: nil, &context)
+            if injected(.setCoversNothing), case .assign(let value, _) = plain {
+                cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
+                break
+            }
+            cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.now.wallMs)
+        case .dynamo(let value, let seen):
+            dot = nextDot(handle: handle, seen: seen.context, &context)
+            var covered = seen
+            if injected(.putIgnoresContext) { covered = Sighting() }
+            if injected(.putCoversUnseen) { covered = cache[handle].object.sighting }
+            cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp)
+            if cache[handle].object.entries.count > 1 { context.counters.siblingsMade += 1 }
+        case .imported(let object):
+            // The event takes this node past actors of its number that have come along.
+            dot = nextDot(handle: handle, seen: object.context, &context)
+            _ = cache[handle].object.merge(object)
+            cache[handle].object.note(dot)
+        }
+        if injected(.tombstoneDropsContext), !cache[handle].object.hasValue {
+            cache[handle].object = Object()
+        }
+        // Replicas get the context unpruned, so that they learn all that the write supersedes.
+        let actorsMax = context.settings.contextActorsMax
+        let whole = cache.look(handle) {
+            $0.object.context.actorCount > actorsMax ? $0.object.encoded() : nil
+        }
+        prune(handle: handle, &context)
+        let record = store(handle: handle, &context)
+        context.work.noteStored(bytes: record.count)
+        return (whole ?? record, dot)
+    }
+
+    /// A timestamp greater than all that the object holds and all that the shard has taken in.
+    private mutating func nextStamp(handle: CacheHandle, _ context: inout ShardContext) -> Timestamp
+    {
+        var latest = cache.look(handle) { $0.object.latestStamp }
+        if latest > context.clock.stampLimit(context.now) {
+            settle(handle: handle, &context)
+            latest = cache.look(handle) { $0.object.latestStamp }
+        }
+        return context.clock.nextStamp(after: latest, context.now)
+    }
+
+    private mutating func nextDot(
+        handle: CacheHandle, seen: CausalContext?, _ context: inout ShardContext
+    ) -> Dot {
+        guard !cache[handle].isFallback else {
+            return dots.nextOfFallback(
+                for: cache[handle].key, cache[handle].object.context, seen: seen, context.now)
+        }
+        let node = context.settings.node
+        let last = cache.look(handle) { cached in
+            cached.object.context.latestActor(of: node).map {
+                Dot(actor: $0, counter: cached.object.context.highestCounter(of: $0))
+            }
+        }
+        return dots.next(after: last, seen: seen, context.now, into: &context.effects)
+    }
+
+    /// Puts the object in `handle` into this pass's batch and returns its record.
+    ///
+    /// - Parameter given: the record, where it is known already.
+    @discardableResult
+    private mutating func store(
+        handle: CacheHandle, given: [UInt8]? = nil, _ context: inout ShardContext
+    ) -> [UInt8] {
+        let record = given ?? cache.look(handle) { $0.object.encoded() }
+        if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
+        let batch = context.batches.open
+        let isFallback = cache.look(handle) { entry in
+            (entry.isUnchanged, entry.batch) = (false, batch)
+            return entry.isFallback
+        }
+        context.batches.noteStore()
+        guard !isFallback else {
+            // A fallback copy reaches the disk only as a hint.
+            cache.resize(handle, writtenBatch: context.batches.written)
+            return record
+        }
+        cache.resize(handle, writtenBatch: evictableBatch(&context))
+        var (before, after) = cache.look(handle) { $0.noteLifetime() }
+        if injected(.countsMissMerges), given != nil { after = before }
+        if after != before {
+            // The first change after an expiry counts it.
+            if case .until(let deadlineMs) = before, deadlineMs <= context.now.wallMs {
+                context.counters.expirations += 1
+            }
+            vnodes.note(
+                cache[handle].key.position, context.routing.partitioning, from: before, to: after,
+                nowMs: context.now.wallMs, trees.whole)
+        }
+        let (name, position, old, new) = cache.look(handle) { cached in
+            let digest = Self.digest(of: cached.object, at: cached.key.position)
+            defer { cached.digest = digest }
+            return (RecordKey.head(of: cached.key), cached.key.position, cached.digest, digest)
+        }
+        var counted = new
+        if injected(.treesMissMerges), given != nil { counted = old }
+        if injected(.treesCountTwice), given != nil {
+            trees.note(position, name, from: old, to: new)
+        }
+        trees.note(position, name, from: old, to: counted)
+        if old != new {
+            changes.noteChange(
+                at: position, isTombstone: new.isTombstone, context.routing.partitioning,
+                context.now)
+        }
+        context.effects.append(.write(.put(.objects, key: name, value: record)))
+        return record
+    }
+
+    @inline(__always)
+    static func digest(of object: borrowing Object, at position: Position) -> KeyMark {
+        if injected(.treesTellExpiry) {
+            return object.digest(at: position, fingerprint: object.fingerprint)
+        }
+        return object.digest(at: position)
+    }
+
+    /// The last batch whose entries may be evicted.
+    func evictableBatch(_ context: inout ShardContext) -> UInt64 {
+        if injected(.evictsUnwritten) { return .max }
+        return context.batches.written
+    }
+
+    /// Evicts what could not be evicted earlier. Called every tick.
+    mutating func settleMemory(_ context: inout ShardContext) {
+        cache.settle(writtenBatch: context.batches.written)
+    }
+
+    /// Prunes the causal context to its bound.
+    private mutating func prune(handle: CacheHandle, _ context: inout ShardContext) {
+        let actorsMax = context.settings.contextActorsMax
+        guard cache.look(handle, { $0.object.context.actorCount > actorsMax }) else { return }
+        if injected(.prunesLiveActors),
+            let oldest = cache[handle].object.entries.map(\.stamp).min()
+        {
+            cache[handle].object.dropEntries(upTo: oldest)
+        }
+        let own = cache[handle].object.context.epochsMs(of: context.settings.node)
+        let pruned = cache[handle].object.pruneContext(to: actorsMax)
+        // Every actor may still have a live entry.
+        guard pruned > 0 else { return }
+        context.counters.actorsPruned += UInt64(pruned)
+        let left = cache[handle].object.context.epochsMs(of: context.settings.node)
+        if let cut = own.last(where: { !left.contains($0) }) { dots.notePruned(ownEpochMs: cut) }
+    }
+
+    // MARK: Stamps that no clock can have given
+
+    /// Corrects timestamps that no clock can have issued, which an earlier release may have stored.
+    /// Other nodes would refuse them; corrected, they merge and lose to any properly timed value.
+    mutating func settleStamps(handle: CacheHandle, _ context: inout ShardContext) {
+        // Without the common time, no timestamp can be judged.
+        guard context.clock.isSound else { return }
+        let limit = context.clock.stampLimit(context.now)
+        guard cache.look(handle, { $0.object.latestStamp }) > limit else { return }
+        settle(handle: handle, &context)
+        store(handle: handle, &context)
+    }
+
+    private mutating func settle(handle: CacheHandle, _ context: inout ShardContext) {
+        context.counters.stampsSettled += 1
+        let (limit, settled) = (context.clock.stampLimit(context.now), context.clock.settledStamp)
+        cache.look(handle) { _ = $0.object.settleStamps(past: limit, to: settled) }
+    }
+
+    // MARK: Merging
+
+    /// Merges another replica's state into the entry; returns the reason if it must not.
+    mutating func merge(
+        _ delta: Delta, into handle: CacheHandle, _ source: Delta.Source = .pushed,
+        _ context: inout ShardContext
+    ) -> StoreRefusal? {
+        if changes.comparingCount > 0 {
+            let partition = context.routing.partition(of: cache[handle].key)
+            changes.noteArrival(of: delta.head, at: cache[handle].object, in: partition)
+        }
+        guard context.clock.accepts(delta.head.latestStamp, context.now) else {
+            context.counters.stampsRefused += 1
+            return .clock
+        }
+        let flushStamp = context.routing.flushStamp
+        guard flushStamp > .zero else {
+            return join(delta.head, delta.headRecord, handle: handle, source == .fetched, &context)
+        }
+        var rest = delta.head
+        rest.dropEntries(upTo: flushStamp)
+        let isWhole = rest.entries.count == delta.head.entries.count
+        return join(
+            rest, isWhole ? delta.headRecord : nil, handle: handle, source == .fetched, &context)
+    }
+
+    /// Merges what no flush has dropped.
+    private mutating func join(
+        _ incoming: Object, _ record: [UInt8]?, handle: CacheHandle, _ isFetched: Bool,
+        _ context: inout ShardContext
+    ) -> StoreRefusal? {
+        if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs) {
+            return .diskFull
+        }
+        // The result must still fit in a frame.
+        guard cache.look(handle, { $0.object.canJoin(incoming) }) else { return .overloaded }
+        let wasPruned =
+            !cache[handle].isFallback && noticeAmnesia(incoming.context, handle: handle, &context)
+        if !isFetched { snapshotBeforeChange(handle) }
+        cache.look(handle) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
+        guard Self.merge(incoming, into: &cache[handle].object, nowMs: context.expiredMs) else {
+            return nil
+        }
+        if cache[handle].isWatched { noteWatchedMerge(handle, by: context.settings.node) }
+
+        if !isFetched { cache[handle].object.expire(nowMs: context.expiredMs) }
+        if wasPruned { renewActor(handle: handle, &context) }
+        prune(handle: handle, &context)
+        let isIncoming = record != nil && cache.look(handle) { $0.object == incoming }
+        store(handle: handle, given: isIncoming ? record : nil, &context)
+        return nil
+    }
+
+    /// Returns whether the object has changed.
+    @inline(__always)
+    private static func merge(_ incoming: Object, into object: inout Object, nowMs: UInt64) -> Bool
+    {
+        if injected(.overwritesInsteadOfMerging) {
+            return exchange(&object, with: incoming) != incoming
+        }
+        if injected(.expiresUnseenIncrements) { return object.merge(incoming) }
+        if injected(.lastWriterWins) {
+            guard object.merge(incoming) else { return false }
+            object.dropEntries(upTo: Timestamp(rawValue: object.latestStamp.rawValue &- 1))
+            return true
+        }
+        return object.merge(incoming, nowMs: nowMs)
+    }
+
+    /// Continues the key under a new actor.
+    private mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
+        context.counters.actorsRenewed += 1
+        let knownMs = cache[handle].object.context.newestEpochMs(of: context.settings.node)
+        cache[handle].object.note(dots.fresh(pastEpochMs: knownMs, context.now))
+    }
+
+    /// Replaces an unreadable record by other replicas' state. Returns the entry, pinned.
+    mutating func replaceUnreadable(
+        _ key: ObjectKey, _ object: Object, _ context: inout ShardContext
+    ) -> CacheHandle {
+        context.counters.recordsRepaired += 1
+        if let handle = cache.find(key) {
+            // A later load has succeeded, and may have been followed by writes.
+            pin(handle)
+            _ = merge(
+                Delta(head: object, headRecord: object.encoded()), into: handle, .pushed, &context)
+            return handle
+        }
+        let handle = cache.insert(key, object, writtenBatch: context.batches.written)
+        pin(handle)
+        invalidateTrees(at: key.position)
+        renewActor(afterLossOf: handle, &context)
+        prune(handle: handle, &context)
+        store(handle: handle, &context)
+        return handle
+    }
+
+    private mutating func invalidateTrees(at position: Position) {
+        if injected(.trustsTreesOfDamage) { return }
+        trees.each { $0.invalidate(position) }
+    }
+
+    /// The count of this node's dots was lost with the record.
+    private mutating func renewActor(afterLossOf handle: CacheHandle, _ context: inout ShardContext)
+    {
+        if injected(.healsUnderOldActor) { return }
+        renewActor(handle: handle, &context)
+    }
+
+    /// Stores the object in `handle` once more: its record is corrupt.
+    mutating func rewrite(handle: CacheHandle, _ context: inout ShardContext) {
+        context.counters.recordsRepaired += 1
+        let position = cache[handle].key.position
+        trees.each { $0.invalidate(position) }
+        store(handle: handle, &context)
+    }
+
+    // MARK: Tombstones
+
+    /// Deletes the tombstone in `handle`: all replicas do. What this node writes to the key later
+    /// has an actor that the key has never had.
+    mutating func purge(handle: CacheHandle, _ context: inout ShardContext) {
+        context.counters.tombstonesPurged += 1
+        let actor = remove(handle: handle, &context)
+        if injected(.purgeReusesActors) { return }
+        dots.notePurged(ownEpochMs: actor)
+    }
+
+    /// Deletes the record in `handle`, and returns the latest epoch of this node that it had.
+    mutating func remove(handle: CacheHandle, _ context: inout ShardContext) -> UInt64 {
+        if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
+        let batch = context.batches.open
+        let (key, held, actor) = cache.look(handle) {
+            $0.purge(in: batch, by: context.settings.node)
+        }
+        let name = RecordKey.head(of: key)
+        var digest = held
+        if injected(.treesOutlivePurge) { digest = .none }
+        trees.note(key.position, name, from: digest, to: .none)
+        let (before, after) = cache.look(handle) { $0.noteLifetime() }
+        vnodes.note(
+            key.position, context.routing.partitioning, from: before, to: after,
+            nowMs: context.now.wallMs, trees.whole)
+        cache.resize(handle, writtenBatch: evictableBatch(&context))
+        context.write(.delete(.objects, key: name))
+        return actor
+    }
+
+    /// Takes actors of members that are gone out of the context in `handle`: all replicas do.
+    mutating func retireDeparted(handle: CacheHandle, _ context: inout ShardContext) {
+        let actors = withObject(handle) {
+            Self.retirableActors(in: $0, departed: context.routing.departed)
+        }
+        // Nothing is left to retire.
+        guard !actors.isEmpty else { return }
+        context.counters.actorsRetired += UInt64(actors.count)
+        cache[handle].object.retire(actors)
+        store(handle: handle, &context)
+    }
+
+    /// Drops values older than the watermark that a replica which has purged more does not know,
+    /// and merges that replica's state. A tombstone stays, since that replica may have missed it.
+    /// Returns false if the entry is in use.
+    mutating func catchUpWithPurge(
+        handle: CacheHandle, cutMs: UInt64, _ theirs: Delta, _ context: inout ShardContext
+    ) -> Bool {
+        guard isIdle(handle) else { return false }
+        var rest = cache[handle].object
+        if rest.hasValue, rest.forgetEntries(untilMs: cutMs, notIn: theirs.head.context) {
+            let ownMs = withObject(handle) { $0.context.newestEpochMs(of: context.settings.node) }
+            if rest.entries.isEmpty {
+                purge(handle: handle, &context)
+            } else {
+                dots.notePurged(ownEpochMs: ownMs)
+                cache[handle].object = rest
+                store(handle: handle, &context)
+            }
+        }
+        // If the merge is refused, anti-entropy repeats it.
+        if !theirs.head.isUnknown { _ = merge(theirs, into: handle, .pushed, &context) }
+        return true
+    }
+
+    // MARK: Overwrites and fallback copies
+
+    /// Puts an overwrite's value above others where that is enough, and leaves out of `rest` what
+    /// need not be removed then.
+    mutating func lift(above rest: inout Overwrite.Rest, leavesValue: Bool, handle: CacheHandle) {
+        cache.look(handle) { entry in
+            if leavesValue, entry.object.lift(above: rest.registers) {
+                rest.registers = []
+            } else {
+                rest.spareLosers(in: entry.object)
+            }
+        }
+    }
+
+    /// Returns the pinned fallback copy of a key: the merge of this node's hints. What an earlier
+    /// command has left in the entry counts only while it is pinned, since it may predate delivered
+    /// hints.
+    mutating func openFallbackCopy(of key: ObjectKey, _ context: inout ShardContext) -> CacheHandle
+    {
+        let (object, batch) = hints.object(of: key, &context)
+        let written = context.batches.written
+        guard let handle = cache.find(key.ofFallback) else {
+            let handle = cache.insert(key.ofFallback, object, writtenBatch: written)
+            cache[handle].isFallback = true
+            cache[handle].pins = 1
+            cache[handle].batch = batch
+            return handle
+        }
+        cache[handle].batch = max(cache[handle].batch, batch)
+        if cache[handle].pins == 0 {
+            cache[handle].object = object
+        } else {
+            snapshotBeforeChange(handle)
+            _ = cache[handle].object.merge(object, nowMs: context.expiredMs)
+        }
+        pin(handle)
+        cache.resize(handle, writtenBatch: written)
+        return handle
+    }
+
+    // MARK: Deadlines and flushes
+
+    mutating func expire(handle: CacheHandle, _ context: inout ShardContext) {
+        let nowMs = context.expiredMs
+        // It has not expired, or its payload is gone already.
+        guard cache[handle].object.wantsExpiry(nowMs: nowMs) else { return }
+        guard !cache[handle].isFallback else { return cache[handle].object.expire(nowMs: nowMs) }
+        cache[handle].object.expire(nowMs: nowMs)
+        if injected(.expiryDropsEntries) {
+            cache[handle].object.dropEntries(upTo: cache[handle].object.latestStamp)
+        }
+        store(handle: handle, &context)
+    }
+
+    mutating func recount(
+        _ partition: PartitionID, _ found: KeyCensus?, _ context: inout ShardContext
+    ) {
+        vnodes.recount(partition, context.routing.partitioning, found, nowMs: context.now.wallMs)
+    }
+
+    /// Everything that this shard has stored is deleted in this pass's batch.
+    mutating func dropAll(_ context: inout ShardContext) {
+        emptyCache()
+        emptyTrees()
+        vnodes.dropAll(
+            context.routing.partitioning, batch: context.batches.open, nowMs: context.now.wallMs)
+    }
+
+    private mutating func emptyCache() {
+        if injected(.flushKeepsMemory) { return }
+        cache.removeAll()
+    }
+
+    private mutating func emptyTrees() {
+        if injected(.treesOutliveFlush) { return }
+        trees.each { $0.dropAll() }
+    }
+
+    /// Resets the trees and counts of partitions whose records are deleted in this batch.
+    mutating func forget(_ partitions: [PartitionID], _ context: inout ShardContext) {
+        let (partitioning, nowMs) = (context.routing.partitioning, context.now.wallMs)
+        for partition in partitions {
+            trees.each { $0.drop(partition) }
+            vnodes.drop(partition, partitioning, batch: context.batches.open, nowMs: nowMs)
+        }
+        context.batches.noteStore()
+    }
+
+    mutating func split(_ split: Split, _ context: inout ShardContext) {
+        let unverified = split.earlier.all.filter {
+            context.routing.unverified.contains(split.parts(of: $0)[0])
+        }
+        UnverifiedRecords.rename(unverified.map(split.earlier.name), &context)
+        hints.split(split, &context)
+        trees.each { $0.split(split) }
+        vnodes.split(split)
+        staleEntries.split(split)
+    }
+
+    mutating func noteWritten(_ batch: UInt64) {
+        vnodes.noteWritten(batch, lastLoad: loads.lastNumber)
+    }
+
+    // MARK: Batches
+
+    /// Adds the Merkle trees' log and the timestamp high-water digest to the batch that is closing.
+    mutating func finishBatch(
+        adding add: (WriteBatch.Change) -> Void, _ context: inout ShardContext
+    ) {
+        logTrees(adding: add, batch: context.batches.open)
+        if context.clock.isSound {
+            highWaterMark.settle(limit: context.clock.stampLimit(context.now))
+        }
+        let latestMs = context.clock.latestStamp(context.now).wallMs
+        if let change = highWaterMark.change(covering: latestMs, context.settings) { add(change) }
+    }
+
+    private mutating func logTrees(adding add: (WriteBatch.Change) -> Void, batch: UInt64) {
+        if injected(.treesComeLate), batch % 2 == 0 { return }
+        trees.each { $0.close(into: add) }
+    }
+
+    /// No timestamp that this shard has issued or accepted is later, nor is the last flush.
+    func latestStampMs(_ context: ShardContext) -> UInt64 {
+        if injected(.watermarkFollowsClock) { return context.now.wallMs }
+        let earlierMs = highWaterMark.earlierMs(limit: context.clock.stampLimit(context.now))
+        return max(context.clock.latestStamp(context.now).wallMs, earlierMs)
+    }
+}

@@ -1,0 +1,164 @@
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+
+/// All Merkle trees of a shard: one per partition for all keys, and, if keyspaces differ in n, one
+/// more for each share of the keys that some replica keeps.
+///
+/// Two replicas compare the keys that both keep by that share's trees. These are logged like the
+/// others, and counted once when the share is new.
+struct Forest: Sendable {
+    /// The trees of all keys. They also hold the purge watermarks.
+    private(set) var whole: Trees
+    /// None, usually.
+    private var shared: [Trees] = []
+
+    init(_ partitioning: Partitioning, loop: Int, loops: Int) {
+        whole = Trees(partitioning, loop: loop, loops: loops)
+    }
+
+    /// What a start has found.
+    mutating func start(with found: FoundTrees, _ context: inout ShardContext) {
+        whole.start(with: found.whole)
+        shared = []
+        for id in found.shared.keys.sorted() {
+            if let share = context.routing.shares.first(where: { $0.id == id }) {
+                shared.append(makeTrees(of: share, context))
+                shared[shared.count - 1].start(with: found.shared[id] ?? [])
+            } else {
+                let loop = context.settings.shard
+                let (from, to) = (
+                    TreeLog.key(loop: loop, 0, share: id), TreeLog.key(loop: loop, .max, share: id)
+                )
+                context.write(.deleteRange(.trees, from: from, to: to))
+            }
+        }
+        follow(&context)
+    }
+
+    /// Other keys may be kept by other replicas from now on. A log that is not kept up goes with
+    /// the first store that it would miss.
+    mutating func follow(_ context: inout ShardContext) {
+        let shares = context.routing.shares
+        for trees in shared where !shares.contains(where: { $0 == trees.share }) {
+            context.write(trees.deletion)
+        }
+        shared = shares.map { share in
+            if let known = shared.first(where: { $0.share == share }) { return known }
+            var trees = makeTrees(of: share, context)
+            trees.start(beside: whole)
+            context.batches.noteStore()
+            return trees
+        }
+    }
+
+    private func makeTrees(of share: KeyShare, _ context: ShardContext) -> Trees {
+        Trees(
+            context.routing.partitioning, loop: context.settings.shard,
+            loops: context.settings.shards,
+            share: share)
+    }
+
+    private func trees(of share: KeyShare?) -> Trees? {
+        share == nil ? whole : shared.first { $0.share == share }
+    }
+
+    /// The tree of those keys of the partition; nil as long as it is not known.
+    subscript(partition: PartitionID, share: KeyShare?) -> SumTree? { trees(of: share)?[partition] }
+
+    /// See `Trees.estimate`.
+    func estimate(of partition: PartitionID, _ share: KeyShare?) -> SumTree {
+        (trees(of: share) ?? whole).estimate(of: partition)
+    }
+
+    /// From when to when the partition was read for all its trees: see `Trees.scrubbedNs`.
+    func scrubbedNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
+        shared.reduce(whole.scrubbedNs(partition)) { all, trees in
+            guard let all, let one = trees.scrubbedNs(partition) else { return nil }
+            return min(all.lowerBound, one.lowerBound)...max(all.upperBound, one.upperBound)
+        }
+    }
+
+    // MARK: What all of them are told: see `Trees`
+
+    /// Does the same to all.
+    mutating func each(_ body: (inout Trees) -> Void) {
+        body(&whole)
+        for index in shared.indices { body(&shared[index]) }
+    }
+
+    @inline(__always)
+    mutating func note(
+        _ position: Position, _ name: [UInt8], from old: KeyMark, to new: KeyMark
+    ) {
+        whole.note(position, name, from: old, to: new)
+        if injected(.sharesMissStores), new != .none { return }
+        guard !shared.isEmpty else { return }
+        guard case .head(let key) = RecordKind(of: name) else {
+            fatalError("trees count keys by their heads")
+        }
+        for index in shared.indices where shared[index].share?.contains(key.bytes) ?? false {
+            shared[index].note(position, name, from: old, to: new)
+        }
+    }
+
+    mutating func advanceWatermark(of partition: PartitionID, to cutMs: UInt64) -> Bool {
+        whole.advanceWatermark(of: partition, to: cutMs)
+    }
+
+    mutating func resetWatermark(of partition: PartitionID) -> Bool {
+        whole.resetWatermark(of: partition)
+    }
+
+    /// The partition holds what `tree` speaks of; which share has what is to be counted.
+    mutating func set(_ tree: SumTree, of partition: PartitionID) {
+        each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }
+    }
+
+    /// Takes in the result of a scan, if it is for a count.
+    mutating func finishScan(_ token: UInt64, _ outcome: ScanOutcome, _ context: inout ShardContext)
+        -> [TreeFinding]
+    {
+        var findings: [TreeFinding] = []
+        each {
+            if $0.finishScan(token, outcome, &context) {
+                findings += exchange(&$0.findings, with: [])
+            }
+        }
+        return findings
+    }
+}
+
+extension [Record] {
+    /// Those of the share's keys; all for nil.
+    func filter(by share: KeyShare?) -> [Record] {
+        guard let share else { return self }
+        return filter { record in
+            switch RecordKind(of: record.key) {
+            case .head(let key): share.contains(key.bytes)
+            case .unknown: false
+            }
+        }
+    }
+}
+
+/// What counting a partition has found.
+enum TreeFinding: Sendable {
+    case corruptRecord(name: [UInt8])
+    /// The disk has fewer records than the tree counted.
+    case recordsLost(PartitionID)
+    /// Every record was read after corruption was reported.
+    case scrubbed(PartitionID)
+    /// Contexts name members that have left.
+    case departedActors(PartitionID)
+}
+
+extension ReplicaStore {
+    /// Continues counting, as far as the pacer allows.
+    mutating func tickTrees(_ wakeNs: inout UInt64, _ context: inout ShardContext) {
+        trees.each { $0.tick(&wakeNs, &scans, &context) }
+    }
+}

@@ -1,0 +1,27 @@
+/// Which background job has sent a request to a peer.
+///
+/// The lower half of the request's ID is the kind, a value that no client request uses. The upper
+/// half belongs to the job. These values are on the wire.
+enum BackgroundRequestKind: UInt32, Sendable {
+    /// Explaining a key to an admin.
+    case inquiry = 0xFFFF_FFFF
+    /// Fetching a corrupt record.
+    case rescue = 0xFFFF_FFFE
+    /// Comparing Merkle trees.
+    case exchange = 0xFFFF_FFFD
+    /// Tombstone GC.
+    case purge = 0xFFFF_FFFC
+    /// Asking for a purge watermark.
+    case freshness = 0xFFFF_FFFB
+    /// Sending keys that the other replica lacks.
+    case offer = 0xFFFF_FFFA
+    /// Fetching a key from a replica that has purged more.
+    case past = 0xFFFF_FFF9
+    /// Streaming a partition.
+    case seed = 0xFFFF_FFF8
+
+    /// The kind of the request that `id` names; nil where it names something else.
+    init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }
+
+    func id(_ serial: UInt32) -> UInt64 { UInt64(serial) << 32 | UInt64(rawValue) }
+}

@@ -1,0 +1,104 @@
+internal import MartletEssentials
+internal import MartletPeerProtocol
+
+/// Messages from nodes with a newer topology, held until this node has it.
+///
+/// Every frame carries its sender's epoch, so a node that is behind fetches the topology within a
+/// round trip. Requests that it would have to refuse wait for that, and so do refusals from nodes
+/// that are ahead. Otherwise a flush, which nodes learn of at different times, would cost requests
+/// their quorum.
+struct EarlyMessages: Sendable {
+    struct Waiting: Sendable {
+        let message: PeerMessage
+        let node: NodeNumber
+        let link: LinkID
+        let header: PeerFrameHeader
+        let deadlineNs: UInt64
+
+        /// The message, with what is left of its sender's timeout.
+        func late(nowNs: UInt64) -> PeerMessage {
+            let sinceNs = deadlineNs - EarlyMessages.patienceNs
+            return message.waited(ms: (nowNs - min(sinceNs, nowNs)) / 1_000_000)
+        }
+    }
+
+    /// Many round trips; past that the topology may be far away, and others can do the work.
+    static let patienceNs: UInt64 = 500_000_000
+
+    /// In the order in which they came, hence also of their deadlines.
+    private var waiting: [Waiting] = []
+    /// Bytes of the values that wait.
+    private(set) var bytes = 0
+
+    var count: Int { waiting.count }
+
+    /// Lets a message wait for a later topology; false where that cannot help it, or too much
+    /// waits.
+    mutating func holds(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard header.epoch > context.routing.epoch, waiting.count < context.settings.parkedMax,
+            bytes < context.settings.parkedBytesMax
+        else { return false }
+        switch message {
+        case .forward(_, _, let arguments):
+            // Where all keys are on their way, the sender may know that this one coordinates now.
+            guard
+                header.fence > context.routing.epoch
+                    || arguments.count > 1 && context.routing.isTaking(arguments[1])
+            else { return false }
+        case .write, .check, .hint:
+            guard header.fence > context.routing.epoch else { return false }
+        case .refused(_, .epoch): break
+        case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
+            .handedOver,
+            .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
+            return false
+        }
+        append(
+            Waiting(
+                message: message, node: node, link: link, header: header,
+                deadlineNs: context.now.monotonicNs + Self.patienceNs))
+        return true
+    }
+
+    mutating func append(_ one: Waiting) {
+        waiting.append(one)
+        bytes += one.message.payloadSize
+    }
+
+    private struct Refusal: Hashable {
+        let node: NodeNumber
+        let id: UInt64
+    }
+
+    /// Takes those that came so long ago, in their order. A refusal that came twice is taken once:
+    /// the second would refuse what is sent again because of the first, and run as well.
+    mutating func take(until nowNs: UInt64 = .max) -> [Waiting] {
+        guard !waiting.isEmpty else { return [] }
+        let due = waiting.prefix { $0.deadlineNs <= nowNs }
+        waiting.removeFirst(due.count)
+        for one in due { bytes -= one.message.payloadSize }
+        var refusals: Set<Refusal> = []
+        return due.filter { one in
+            guard case .refused(let id, _) = one.message else { return true }
+            return refusals.insert(Refusal(node: one.node, id: id)).inserted
+        }
+    }
+}
+
+extension PeerMessage {
+    /// Bytes of the values that it brings along.
+    fileprivate var payloadSize: Int {
+        switch self {
+        case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count
+        case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
+        case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .execute, .wrote,
+            .wroteBeside,
+            .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
+            .refused, .control:
+            0
+        }
+    }
+}

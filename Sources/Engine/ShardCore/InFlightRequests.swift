@@ -1,0 +1,11 @@
+internal import MartletPlacement
+
+/// What background work may know of the client requests in flight. Each call looks at all of them.
+protocol InFlightRequests {
+    /// The oldest topology epoch under which a request is in flight; .max if none is.
+    var oldestEpoch: UInt64 { get }
+    /// The replica sets of the reads and writes in flight.
+    var replicaSets: [ReplicaSet] { get }
+    /// Whether a write near these positions that began by `startedNs` may still leave a hint.
+    func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool
+}

@@ -1,0 +1,451 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletReplication
+
+/// This shard's view of placement, and of which nodes are reachable.
+struct Routing: Sendable {
+    let node: NodeNumber
+    private(set) var epoch: UInt64
+    private(set) var flushStamp: Timestamp
+    /// Ascending.
+    private(set) var members: [NodeNumber]
+    /// See `Topology.departed`. Looked up and never iterated.
+    private(set) var departed: Set<NodeNumber>
+    private var table: PlacementTable
+    /// How many nodes it names.
+    private var placedCount: Int
+    /// Partitions on their way to other replicas. Ascending.
+    private(set) var transfers: [Transfer]
+    private(set) var isPaused: Bool
+    private var tiers: Tiers
+    /// Whether some keys may be kept by fewer nodes than their partition has.
+    private(set) var isTiered = false
+    /// What is kept at each place of a partition; empty where all is at all.
+    private var sharesByPlace: [KeyShare?] = []
+    /// See `Topology.fences`.
+    private var fences: [UInt64]
+    private var splitEpoch: UInt64
+    /// By partition; made when they are first asked for, since to look for fallbacks takes
+    /// microseconds.
+    private var sets: [ReplicaSet?]
+    /// The same of keys that have fewer replicas. Looked up and never iterated.
+    private var narrowSets: [NarrowKeys: ReplicaSet] = [:]
+    /// Changed directly only in ways that leave `UnverifiedPartitions.withholds` as it is.
+    var unverified = UnverifiedPartitions()
+    /// Members that were declared lost. Ascending.
+    private var lost: [NodeNumber]
+    /// By node number: whether a connection to it is open.
+    private var isLinked: [Bool] = []
+    /// By node number: what the failure detector says; alive where it has said nothing.
+    private var verdicts: [Liveness] = []
+
+    init(node: NodeNumber, _ topology: Topology) {
+        self.node = node
+        epoch = topology.epoch
+        flushStamp = Timestamp(rawValue: topology.flushStamp)
+        members = topology.members.map(\.number)
+        lost = topology.members.filter(\.isLost).map(\.number)
+        departed = topology.departed
+        table = topology.placement
+        placedCount = table.members.count
+        transfers = topology.transfers
+        isPaused = topology.plan?.state == .paused
+        fences = topology.fences
+        splitEpoch = topology.splitEpoch
+        sets = Array(repeating: nil, count: table.partitioning.count)
+        tiers = topology.tiers
+        findShares()
+    }
+
+    /// The keys of a partition with this replication factor now, and next.
+    private struct NarrowKeys: Hashable {
+        let partition: PartitionID
+        let count: Int
+        let next: Int
+    }
+
+    private mutating func findShares() {
+        isTiered = tiers.divide(table.replicaCount)
+        narrowSets = [:]
+        let stored = tiers.stored
+        sharesByPlace =
+            stored.least < table.replicaCount ? (0..<table.replicaCount).map(stored.share) : []
+    }
+
+    /// What a new topology changes, and so which requests it interrupts.
+    struct Change: Sendable {
+        /// Everything that was stored is dropped.
+        let isFlush: Bool
+        let isEmpty: Bool
+        fileprivate let partitioning: Partitioning
+        /// By partition: whether others hold it from now on, or what it held is dropped.
+        fileprivate let partitions: [Bool]
+        /// Whether partitions are, or were, on their way to other replicas.
+        var isMove = false
+        /// Partitions of which this node has kept the keys, and does no more. Ascending.
+        var given: [PartitionID] = []
+        /// Partitions whose keys this node is to keep, and did not. Ascending.
+        var taken: [PartitionID] = []
+        /// Partitions that this node still stores, and of which it may have ceased to coordinate
+        /// some keys. The change does not concern them otherwise.
+        var demoted: [PartitionID] = []
+        /// Whether it is to keep more keys of a partition that it has, or fewer.
+        var widens = false
+        var narrows = false
+        /// Whether somebody is no member any more.
+        var hasDepartures = false
+
+        func concerns(_ partition: PartitionID) -> Bool { partitions[partition.index] }
+
+        func concerns(_ position: Position) -> Bool {
+            concerns(partitioning.partition(of: position))
+        }
+
+        /// The set may be of before a split.
+        func concerns(_ replicas: ReplicaSet) -> Bool {
+            partitioning.partitions(of: replicas.positions).contains(where: concerns)
+        }
+
+        func concerns(slot: UInt16) -> Bool { concerns(partitioning.partition(ofSlot: slot)) }
+    }
+
+    /// Adopts the topology's partitioning and nothing else of it; nil if that is unchanged. Call it
+    /// before `adopt`.
+    mutating func split(by topology: Topology) -> Split? {
+        guard topology.partitioning != partitioning else { return nil }
+        let split = Split(earlier: partitioning, finer: topology.partitioning)
+        table = table.split(into: split.finer)
+        transfers = transfers.flatMap {
+            $0.split(into: split.finer, from: split.earlier, since: $0.since)
+        }
+        fences = fences.flatMap { repeatElement($0, count: split.partCount) }
+        splitEpoch = topology.splitEpoch
+        sets = Array(repeating: nil, count: fences.count)
+        narrowSets = [:]
+        unverified.split(split)
+        return split
+    }
+
+    mutating func adopt(_ topology: Topology) -> Change {
+        let stamp = Timestamp(rawValue: topology.flushStamp)
+        let after = topology.placement
+        // Where it is moved in steps, what was begun by the last of them goes on.
+        var isChanged = topology.fences.map { $0 > epoch }
+        let given = transfers.map(\.partition).filter {
+            var next = topology.holders(of: $0)
+            if injected(.dropsWhileRead) { next = Array(after.replicas(of: $0)) }
+            return holders(of: $0).contains(node) && !next.contains(node)
+        }
+        for partition in given { isChanged[partition.index] = true }
+        let seeded = transfers.filter { $0.stage == .seeding && $0.newcomer == node }
+        let taken = Set((topology.transfers + seeded).map(\.partition)).sorted().filter {
+            !holds($0) && topology.holders(of: $0).contains(node)
+        }
+        let partial = topology.transfers.filter {
+            $0.kind != .whole && $0 != transfer(of: $0.partition)
+        }
+        let demoted = topology.transfers.filter { next in
+            guard !isChanged[next.partition.index], next != transfer(of: next.partition),
+                let place = table.replicas(of: next.partition).enumerated().first(where: {
+                    $0.element == node
+                })?.offset
+            else { return false }
+            return next.leaver == node
+                || !after.replicas(of: next.partition).prefix(place + 1).contains(node)
+        }.map(\.partition)
+        let departedCount = departed.count
+        departed = topology.departed
+        let change = Change(
+            isFlush: stamp > flushStamp, isEmpty: !isChanged.contains(true),
+            partitioning: after.partitioning, partitions: isChanged,
+            isMove: !transfers.isEmpty || !topology.transfers.isEmpty, given: given, taken: taken,
+            demoted: demoted,
+            widens: partial.contains { $0.stage == .announced && $0.newcomer == node },
+            narrows: partial.contains { $0.stage == .dropping && $0.leaver == node },
+            hasDepartures: departed.count > departedCount)
+        transfers = topology.transfers
+        isPaused = topology.plan?.state == .paused
+        fences = topology.fences
+        // Whoever is a fallback may be another one where the primaries are the same.
+        sets = Array(repeating: nil, count: fences.count)
+        epoch = topology.epoch
+        flushStamp = stamp
+        (table, placedCount) = (after, after.members.count)
+        members = topology.members.map(\.number)
+        lost = topology.members.filter(\.isLost).map(\.number)
+        tiers = topology.tiers
+        findShares()
+        return change
+    }
+
+    /// As if all partitions had been given to others.
+    var wholeChange: Change {
+        Change(
+            isFlush: false, isEmpty: false, partitioning: partitioning,
+            partitions: Array(repeating: true, count: partitioning.count))
+    }
+
+    /// The same for some partitions.
+    func change(of partitions: [PartitionID]) -> Change {
+        var concerned = Array(repeating: false, count: partitioning.count)
+        for partition in partitions { concerned[partition.index] = true }
+        return Change(
+            isFlush: false, isEmpty: partitions.isEmpty, partitioning: partitioning,
+            partitions: concerned)
+    }
+
+    // MARK: Who holds what
+
+    var partitioning: Partitioning { table.partitioning }
+
+    /// The most replicas that a partition has, or is to have.
+    var replicaCount: Int { table.replicaCount }
+
+    func partition(of key: ObjectKey) -> PartitionID {
+        table.partitioning.partition(of: key.position)
+    }
+
+    mutating func replicas(of partition: PartitionID) -> ReplicaSet {
+        if let known = sets[partition.index] { return known }
+        let found = makeSet(partition, holding(of: partition).replicas)
+        sets[partition.index] = found
+        return found
+    }
+
+    @inline(__always)
+    mutating func replicas(of key: ObjectKey) -> ReplicaSet {
+        isTiered ? narrowReplicas(of: key) : replicas(of: partition(of: key))
+    }
+
+    private mutating func narrowReplicas(of key: ObjectKey) -> ReplicaSet {
+        let count = tiers.counts.count(of: key.bytes)
+        let keys = NarrowKeys(
+            partition: partition(of: key), count: count,
+            next: tiers.next?.count(of: key.bytes) ?? count)
+        if let known = narrowSets[keys] { return known }
+        let found = makeSet(
+            keys.partition, holding(of: keys.partition).replicas(count, next: keys.next))
+        narrowSets[keys] = found
+        return found
+    }
+
+    private func makeSet(_ partition: PartitionID, _ replicas: Holding.Replicas) -> ReplicaSet {
+        ReplicaSet(
+            of: partition, in: table, over: placedCount, replicas.transfer,
+            primaries: replicas.primaries.count,
+            by: PlacementView(epoch: epoch, fence: fences[partition.index]), for: node,
+            isUnverified: unverified.withholds(partition))
+    }
+
+    private func holding(of partition: PartitionID) -> Holding {
+        Holding(row: table.replicas(of: partition), transfer(of: partition), tiers)
+    }
+
+    /// All that some replica keeps of a partition, short of all its keys.
+    var shares: [KeyShare] {
+        sharesByPlace.compactMap(\.self).reduce(into: []) { if $0.last != $1 { $0.append($1) } }
+    }
+
+    /// The keys of the partition that this node and `peer` both keep, or get; nil for all.
+    func share(of partition: PartitionID, with peer: NodeNumber) -> KeyShare? {
+        sharesByPlace.isEmpty ? nil : sharesByPlace[depth(of: partition, with: peer)]
+    }
+
+    /// The first place at which no more is kept than that: the lower, the more both have in common.
+    func depth(of partition: PartitionID, with peer: NodeNumber) -> Int {
+        guard !sharesByPlace.isEmpty else { return 0 }
+        let holding = holding(of: partition)
+        let place = max(holding.place(of: node) ?? 0, holding.place(of: peer) ?? 0)
+        return sharesByPlace.firstIndex(of: sharesByPlace[place]) ?? place
+    }
+
+    /// The partition's move, if it is moving.
+    func transfer(of partition: PartitionID) -> Transfer? {
+        transfers.find(partition)
+    }
+
+    /// Whether this node or `peer` is receiving the partition, and the move is paused.
+    func isHeldBack(_ partition: PartitionID, with peer: NodeNumber) -> Bool {
+        guard isPaused, let transfer = transfer(of: partition), transfer.isCopying else {
+            return false
+        }
+        return transfer.newcomer == node || transfer.newcomer == peer
+    }
+
+    /// Whether the transfer is verifying that others may drop keys that then only this node has.
+    func leavesLastCopyHere(_ transfer: Transfer) -> Bool {
+        guard transfer.stage == .filling, transfer.newcomer == nil, transfer.leaver != node else {
+            return false
+        }
+        let holders = holders(of: transfer.partition)
+        return transfer.kind == .resize
+            ? holders.first == node && tiers.next?.least == 1
+            : holders.count == 2 && holders.contains(node)
+    }
+
+    /// Whether `node` is getting the partition, and none of those who have it is lost.
+    func canWait(_ partition: PartitionID, for node: NodeNumber) -> Bool {
+        guard let transfer = transfer(of: partition), transfer.isCopying else { return false }
+        return transfer.newcomer == node && !primaries(of: partition).contains(where: isLost)
+    }
+
+    /// The replicas, without looking for fallbacks.
+    func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
+        table.replicas(of: partition)
+    }
+
+    /// Everybody who keeps the partition's keys.
+    func holders(of partition: PartitionID) -> [NodeNumber] {
+        Array(table.replicas(of: partition))
+            + [transfer(of: partition)?.companion].compactMap(\.self)
+    }
+
+    /// Whether this node keeps any of them.
+    func holds(_ partition: PartitionID) -> Bool {
+        table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node
+    }
+
+    /// The view for anti-entropy. Its fence also rejects nodes that have not heard of a split, of a
+    /// change of the compared keys, or of a move that is streaming or being verified.
+    func repairView(of partition: PartitionID) -> PlacementView {
+        var fence = max(fences[partition.index], splitEpoch)
+        if let transfer = transfer(of: partition),
+            transfer.stage == .filling || transfer.stage == .seeding || transfer.kind != .whole
+        {
+            fence = max(fence, transfer.since)
+        }
+        return PlacementView(epoch: epoch, fence: fence)
+    }
+
+    /// Every node that holds anything, ascending.
+    var holders: [NodeNumber] { table.members }
+
+    /// Whether there is no other member.
+    var isAlone: Bool { members.count < 2 }
+
+    /// Whether a request about a key of the partition may be served that came in a frame with this
+    /// header. One made under an earlier placement of the partition is refused, and so is one made
+    /// under a later one, by a node that has not adopted that yet.
+    func accepts(_ header: PeerFrameHeader, about partition: PartitionID) -> Bool {
+        header.epoch >= fences[partition.index] && epoch >= header.fence
+    }
+
+    /// The same for anti-entropy requests.
+    func acceptsRepair(_ header: PeerFrameHeader, of partition: PartitionID) -> Bool {
+        header.epoch >= repairView(of: partition).fence && epoch >= header.fence
+    }
+
+    /// Whether what the frame's sender takes for one partition may be several here.
+    func isSplit(since header: PeerFrameHeader) -> Bool { header.epoch < splitEpoch }
+
+    // MARK: What is unverified
+
+    /// See `UnverifiedPartitions.open`.
+    mutating func open(_ found: [PartitionID], source: NodeNumber? = nil) {
+        for partition in found {
+            unverified.open(partition, source: source)
+            sets[partition.index] = nil
+        }
+        narrowSets = [:]
+    }
+
+    mutating func set(_ topologyState: UnverifiedPartitions.TopologyState) {
+        unverified.topologyState = topologyState
+        (sets, narrowSets) = (Array(repeating: nil, count: sets.count), [:])
+    }
+
+    func isLost(_ node: NodeNumber) -> Bool { lost.contains(node) }
+
+    /// Members that are not lost for good.
+    var presentCount: Int { members.count - lost.count }
+
+    /// The others who have all of the partition, but for members that are lost for good. None where
+    /// it is not this node's any more: what others hold from now on is theirs.
+    func others(of partition: PartitionID) -> [NodeNumber] {
+        let holders = holders(of: partition)
+        guard holders.contains(node) else { return [] }
+        let transfer = transfer(of: partition)
+        // A replica that is still receiving it has nothing to report.
+        let newcomer = transfer?.stage == .serving ? nil : transfer?.companion
+        return holders.filter { $0 != node && $0 != newcomer && !lost.contains($0) }
+    }
+
+    /// Whether this node is getting the key's partition, and may be its replica by a topology that
+    /// it has yet to hear of.
+    func isTaking(_ key: [UInt8]) -> Bool {
+        guard !transfers.isEmpty else { return false }
+        let transfer = transfer(of: partitioning.partition(of: Position(of: key)))
+        return transfer?.stage == .filling && transfer?.newcomer == node
+    }
+
+    /// Whether the key's partition is being streamed to this node, bypassing the cache.
+    @inline(__always)
+    func isStreaming(_ key: ObjectKey) -> Bool {
+        guard !transfers.isEmpty, let transfer = transfer(of: partition(of: key)) else {
+            return false
+        }
+        return transfer.stage == .seeding && transfer.newcomer == node
+    }
+
+    /// See `UnverifiedPartitions.close`.
+    mutating func markVerified(of partition: PartitionID, others: [NodeNumber]) -> Bool {
+        let isClosed = unverified.close(partition, others: others)
+        if isClosed { (sets[partition.index], narrowSets) = (nil, [:]) }
+        return isClosed
+    }
+
+    // MARK: Who can be reached
+
+    mutating func setReachable(_ node: NodeNumber, _ isUp: Bool) {
+        let index = Int(node.rawValue)
+        while isLinked.count <= index { isLinked.append(false) }
+        isLinked[index] = isUp
+    }
+
+    mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
+        let index = Int(node.rawValue)
+        while verdicts.count <= index { verdicts.append(.alive) }
+        verdicts[index] = liveness
+    }
+
+    @inline(__always)
+    func liveness(of node: NodeNumber) -> Liveness {
+        let index = Int(node.rawValue)
+        return index < verdicts.count ? verdicts[index] : .alive
+    }
+
+    /// Whether a message to the node may be answered: the connection is open, and it is not dead.
+    @inline(__always)
+    func canReach(_ node: NodeNumber) -> Bool {
+        let index = Int(node.rawValue)
+        return index < isLinked.count && isLinked[index] && liveness(of: node) != .dead
+    }
+
+    /// Whether the node should be asked only when the others do not suffice.
+    func isSuspect(_ node: NodeNumber) -> Bool { liveness(of: node) == .suspect }
+
+    func canReachPrimary(of replicas: ReplicaSet) -> Bool {
+        for place in 0..<replicas.primaries where canReach(replicas.nodes[place]) { return true }
+        return false
+    }
+
+    /// The other holders that cannot be sent a write now: none, usually.
+    func unreachedPlaces(of replicas: ReplicaSet) -> PlaceSet {
+        var unreached = PlaceSet()
+        for place in 0..<replicas.holders
+        where place != replicas.own && !canReach(replicas.nodes[place]) {
+            unreached.insert(place)
+        }
+        return unreached
+    }
+
+    /// The places of the fallbacks that a read can ask.
+    func reachableFallbacks(of replicas: ReplicaSet) -> [Int] {
+        replicas.readableFallbacks.filter { canReach(replicas.nodes[$0]) }
+    }
+}

@@ -1,0 +1,32 @@
+internal import MartletMembership
+internal import MartletPlacement
+
+/// A split of every partition into equal parts, which keep its replicas and its shard.
+///
+/// No record moves and no request ends. State that is kept per partition is handed down to the
+/// parts, and work on a whole partition starts again.
+struct Split: Sendable {
+    let earlier: Partitioning
+    let finer: Partitioning
+
+    /// Of each partition.
+    var partCount: Int { finer.count / earlier.count }
+
+    /// Ascending.
+    func parts(of partition: PartitionID) -> [PartitionID] {
+        finer.parts(of: partition, in: earlier)
+    }
+
+    func parts(of partitions: [PartitionID]) -> [PartitionID] { partitions.flatMap(parts) }
+
+    /// What is known by partition, by part.
+    func handDown<Value>(_ known: [PartitionID: Value]) -> [PartitionID: Value] {
+        var next: [PartitionID: Value] = [:]
+        guard !known.isEmpty else { return next }
+        for partition in earlier.all {
+            guard let value = known[partition] else { continue }
+            for part in parts(of: partition) { next[part] = value }
+        }
+        return next
+    }
+}

@@ -1,0 +1,128 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+
+/// What every part of a shard is handed with an event: the time, the settings, the routing and the
+/// list of effects. It has no logic of any feature.
+struct ShardContext: Sendable {
+    /// The interval of ticks in ms, and so the resolution of timeouts.
+    static let tickMs: UInt64 = 10
+
+    var now = Now(monotonicNs: 0, wallMs: 0)
+    var clock: ShardClock
+    var settings: ShardSettings
+    var routing: Routing
+    var confirmation: TopologyConfirmation
+    var counters = ShardCounters()
+    var batches = Batches()
+    var work: WorkMeter
+    var pacer = Pacer()
+    var effects: [ShardEffect] = []
+    var notices = NoticeCount()
+    /// Counts the passes of the event loop.
+    var pass: UInt64 = 0
+    var isSpaceLow = false
+    private var timeouts = PeerTimeouts()
+
+    init(_ settings: ShardSettings, _ routing: Routing) {
+        self.settings = settings
+        self.routing = routing
+        clock = ShardClock(settings, flushStamp: routing.flushStamp)
+        confirmation = TopologyConfirmation(isRequired: settings.confirmsEpoch)
+        work = WorkMeter(settings.heavyWork)
+    }
+
+    /// An admin has changed the limits.
+    mutating func limit(driftMsMax: UInt64, valueSizeMax: Int) {
+        clock.limit(driftMsMax: driftMsMax)
+        (settings.driftMsMax, settings.valueSizeMax) = (driftMsMax, valueSizeMax)
+    }
+
+    func isOfThisShard(_ partition: PartitionID) -> Bool {
+        routing.partitioning.shard(of: partition, among: settings.shards) == settings.shard
+    }
+
+    // MARK: Time
+
+    /// The time left until `deadlineNs`, at least 1 ms.
+    func remainingMs(until deadlineNs: UInt64) -> UInt32 {
+        let leftMs = (deadlineNs - min(now.monotonicNs, deadlineNs)) / 1_000_000
+        return UInt32(clamping: max(1, leftMs))
+    }
+
+    func deadlineNs(timeoutMs: UInt32) -> UInt64 {
+        guard timeoutMs != PeerMessage.unlimitedPatienceMs else { return .max }
+        return now.monotonicNs + UInt64(timeoutMs) * 1_000_000
+    }
+
+    /// Gives a new write at least one tick, within which healthy replicas respond.
+    func atLeastATick(_ deadlineNs: UInt64) -> UInt64 {
+        max(deadlineNs, now.monotonicNs + ShardContext.tickMs * 1_000_000)
+    }
+
+    /// Values that expire up to this time, in ms since 1970, are expired.
+    var expiredMs: UInt64 { clock.isSound ? now.wallMs : 0 }
+
+    // MARK: Peers
+
+    /// Whether a request with this header may be served: see `Routing.accepts`.
+    mutating func accepts(_ header: PeerFrameHeader, about key: ObjectKey) -> Bool {
+        guard !confirmation.isSuspended else { return false }
+        if injected(.ignoresEpochFence) { return true }
+        if injected(.takesOldStage), header.epoch < routing.epoch { return true }
+        return routing.accepts(header, about: routing.partition(of: key))
+    }
+
+    mutating func refuse(_ id: UInt64, _ refusal: PeerMessage.Refusal, _ link: LinkID) {
+        counters.refusals += 1
+        effects.append(.answer(link, .refused(id: id, refusal), after: .none))
+    }
+
+    /// Refuses a request whose sender has stopped waiting.
+    mutating func dropLate(_ id: UInt64, _ link: LinkID) {
+        counters.lateDrops += 1
+        effects.append(.answer(link, .refused(id: id, .late), after: .none))
+    }
+
+    /// Sends a request about a key that these replicas hold.
+    mutating func send(
+        _ message: PeerMessage, to node: NodeNumber, about replicas: ReplicaSet,
+        after hold: Hold = .none
+    ) {
+        effects.append(.send(node, message, by: replicas.view, after: hold))
+    }
+
+    /// `node` has refused a request.
+    mutating func noteRefusal(_ refusal: PeerMessage.Refusal, by node: NodeNumber) {
+        counters.refusals += 1
+        if refusal == .leaving { routing.setReachable(node, false) }
+    }
+
+    /// `node` has not answered a request in its time.
+    mutating func noteTimeout(of node: NodeNumber) {
+        if node != routing.node, timeouts.note(node, nowNs: now.monotonicNs) {
+            effects.append(.peerTimedOut(node))
+        }
+    }
+
+    /// Requests an fsync, unless every batch gets one anyway.
+    mutating func syncSoon() {
+        if !settings.acknowledgesDurable { effects.append(.requestSync) }
+    }
+
+    /// Adds to this pass's batch.
+    mutating func write(_ change: WriteBatch.Change) {
+        batches.noteStore()
+        effects.append(.write(change))
+    }
+
+    /// Whether background work may go on now. If not, `wakeNs` is no later than when it may.
+    mutating func mayWorkInBackground(orWakeAt wakeNs: inout UInt64) -> Bool {
+        if pacer.grant(nowNs: now.monotonicNs) > 0 { return true }
+        wakeNs = min(wakeNs, pacer.nextGrantNs(nowNs: now.monotonicNs))
+        return false
+    }
+
+}

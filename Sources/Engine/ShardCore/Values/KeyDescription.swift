@@ -1,0 +1,41 @@
+public import MartletEssentials
+internal import MartletMembership
+public import MartletObjects
+public import MartletPeerProtocol
+
+/// What each replica of one key holds of it: for an admin who asks where a key lives.
+public struct KeyDescription: Sendable, Equatable {
+    /// One replica's copy.
+    public enum Copy: Sendable, Equatable {
+        case object(Object)
+        /// It has never heard of the key.
+        case none
+        case unknown(Silence)
+    }
+
+    /// Why nobody knows what a replica holds.
+    public enum Silence: Sendable, Equatable {
+        case unreachable
+        case noAnswer
+        case refused(PeerMessage.Refusal)
+        /// Its answer cannot be decoded.
+        case malformed
+    }
+
+    public struct Replica: Sendable, Equatable {
+        public let node: NodeNumber
+        public internal(set) var copy: Copy
+    }
+
+    /// What a node keeps for a replica that has missed it.
+    public struct Hint: Sendable, Equatable {
+        public let holder: NodeNumber
+        public let target: NodeNumber
+        public let object: Object
+    }
+
+    /// The primaries, in order of preference.
+    public internal(set) var replicas: [Replica]
+    /// Of all nodes that have answered.
+    public internal(set) var hints: [Hint] = []
+}

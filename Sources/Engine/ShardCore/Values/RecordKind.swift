@@ -1,0 +1,38 @@
+package import MartletAntiEntropy
+package import MartletObjects
+package import MartletPlacement
+package import MartletRecords
+
+/// What a record of the objects family is, by its name. Switch over it exhaustively, so that a new
+/// kind makes the compiler list every place that has to handle it.
+enum RecordKind {
+    case head(ObjectKey)
+    /// Malformed, or of a kind that this build does not write.
+    case unknown
+
+    init(of name: [UInt8]) { self = (try? RecordKey.parseHead(name)).map(Self.head) ?? .unknown }
+}
+
+/// Record keys from one on, up to another.
+struct KeyRange: Sendable, Equatable {
+    let from: [UInt8]
+    let to: [UInt8]
+}
+
+extension Object {
+    /// What stands for the key in trees; never `.none`.
+    package func digest(at position: Position) -> KeyMark {
+        digest(at: position, fingerprint: lastingFingerprint)
+    }
+
+    func digest(at position: Position, fingerprint: UInt64) -> KeyMark {
+        let mixed = (fingerprint ^ position.rawValue) &* 0x9E37_79B9_7F4A_7C15
+        return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: lifetime == .over)
+    }
+
+    /// The same of a record; `.none` for one that cannot be read.
+    package static func digest(of record: Record) -> KeyMark {
+        guard let object = try? Object(decoding: record.value) else { return .none }
+        return object.digest(at: RecordKey.position(of: record.key))
+    }
+}

@@ -1,0 +1,84 @@
+import MartletAntiEntropy
+import MartletCausality
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletRecords
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+/// The store alone, without Coordination or Maintenance.
+@Suite struct ReplicaStoreTests {
+    private enum Failure: Error { case unexpected }
+
+    private var context: ShardContext
+    private var store: ReplicaStore
+    private let key = ObjectKey(Array("k".utf8))
+
+    init() throws {
+        let topology = try TopologyStore.shared.topology(Cluster.Options())
+        let node = NodeNumber(rawValue: 1)
+        var settings = ShardSettings(node: node, acknowledgesDurable: true, cacheBytesMax: 1 << 20)
+        settings.parkedMax = 3
+        context = ShardContext(settings, Routing(node: node, topology))
+        context.now = Now(monotonicNs: 1_000_000_000, wallMs: 1000)
+        store = ReplicaStore(settings, topology.partitioning)
+    }
+
+    private var remote: Object {
+        var object = Object()
+        let dot = Dot(actor: Actor(node: NodeNumber(rawValue: 2), epochMs: 1), counter: 1)
+        object.write(
+            .assign([7], deadline: .remove), dot: dot, stamp: Timestamp(wallMs: 10), nowMs: 0)
+        return object
+    }
+
+    private mutating func wait(_ number: UInt64, awaitsRepair: Bool = false) -> UInt64? {
+        let token = WaiterToken(owner: number == 2 ? .maintenance : .coordination, number: number)
+        let waiter = LoadWaiter(token: token, awaitsRepair: awaitsRepair, sinceNs: 0)
+        return store.load(key, cells: .headOnly, for: waiter, &context)
+    }
+
+    @Test mutating func `one read serves all waiters in order, within a shared bound`() {
+        let loads = [wait(3), wait(2), wait(1), wait(4)]
+        #expect(loads == [1, 1, 1, nil])
+        #expect(context.effects.count == 1)
+        let report = store.finishLoad(1, .value(nil), &context)
+        #expect(report?.waiters.map(\.token.number) == [3, 2, 1])
+        #expect(store.loads.count == 0)
+    }
+
+    @Test mutating func `waiters of an unreadable record stay until it is repaired`() throws {
+        _ = [wait(1, awaitsRepair: true), wait(2)]
+        let failed = store.finishLoad(1, .value([0xFF]), &context)
+        #expect(failed?.waiters.map(\.token.number) == [2])
+        store.finishRepair(of: key, remote, &context)
+        guard let report = store.reports.take(&context), case .loaded(let handle) = report.outcome
+        else { throw Failure.unexpected }
+        #expect(report.waiters.map(\.token.number) == [1])
+        let value = store.copy(of: handle).visible(nowMs: 0)?.bytes
+        #expect(value == [7])
+    }
+
+    @Test mutating func `changes reach the batch, the tree and whoever watches`() throws {
+        _ = wait(1)
+        guard case .loaded(let handle) = store.finishLoad(1, .value(nil), &context)?.outcome else {
+            throw Failure.unexpected
+        }
+        let (record, _) = store.apply(.plain(.assign([1], deadline: .remove)), to: handle, &context)
+        guard case .write(.put(.objects, RecordKey.head(of: key), record)) = context.effects.last
+        else { throw Failure.unexpected }
+        store.retainSnapshot(handle)
+        store.trackChanges(handle, watchingMerges: true)
+        let refusal = store.merge(Delta(head: remote), into: handle, .pushed, &context)
+        let (snapshot, hasMerged) = (store.releaseSnapshot(handle), store.unwatchMerges(handle))
+        #expect(refusal == nil && hasMerged && !store.isUnchanged(handle))
+        #expect(snapshot?.object.encoded() == record)
+        let partition = context.routing.partition(of: key)
+        #expect(store.trees[partition, nil]?.total.count == 1)
+        store.purge(handle: handle, &context)
+        #expect(store.trees[partition, nil]?.total == .zero)
+    }
+}
