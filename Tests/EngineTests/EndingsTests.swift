@@ -8,6 +8,9 @@ import Testing
 /// What ends in one moment, however much, is carried out in parts: each pass does so much of it and
 /// no more, and a later one goes on.
 @Suite struct EndingsTests {
+    private static let passMax = ShardSettings(
+        node: NodeNumber(rawValue: 1), acknowledgesDurable: false, cacheBytesMax: 0
+    ).endingsMax
     enum Cause: CaseIterable {
         case deadline, lostNodes
     }
@@ -46,15 +49,15 @@ import Testing
         let parts = cause == .lostNodes ? 2 : 1
         var before = replica.effectCount
         var passes = 0
-        while replica.plane.inFlightCount > 0, passes <= 3 * count / Endings.ofPassMax {
+        while replica.plane.inFlightCount > 0, passes <= 3 * count / Self.passMax {
             #expect(replica.plane.nextWakeNs <= replica.nowNs + Endings.pauseNs)
             replica.standStill(ms: 1)
             before = replica.effectCount
             replica.apply(.ticked)
             passes += 1
-            #expect(replica.effectCount - before <= Self.effectsOfOne * Endings.ofPassMax)
+            #expect(replica.effectCount - before <= Self.effectsOfOne * Self.passMax)
         }
-        #expect(passes >= count / Endings.ofPassMax - parts)
+        #expect(passes >= count / Self.passMax - parts)
         #expect(replica.replies.count == count)
         #expect(replica.plane.inFlightCount == 0)
     }
@@ -65,12 +68,12 @@ import Testing
         var passes = 0
         while replica.plane.coordination.intake.heavy.count > 0 {
             // Each reads its record, since memory is empty.
-            #expect(replica.effectCount - before <= 2 * Endings.ofPassMax)
+            #expect(replica.effectCount - before <= 2 * Self.passMax)
             before = replica.effectCount
             replica.pass(ms: 1)
             replica.apply(.ticked)
             passes += 1
-            guard passes <= Self.count / Endings.ofPassMax + 1 else { break }
+            guard passes <= Self.count / Self.passMax + 1 else { break }
         }
         #expect(replica.plane.inFlightCount + replica.plane.parkedCount == Self.count)
         #expect(replica.replies.isEmpty)

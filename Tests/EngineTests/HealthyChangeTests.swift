@@ -1,4 +1,5 @@
 import MartletCommands
+import MartletControlPlane
 import MartletEssentials
 import MartletMembership
 import MartletPlacement

@@ -1,4 +1,5 @@
 import MartletConsensus
+import MartletControlPlane
 import MartletEssentials
 import Testing
 

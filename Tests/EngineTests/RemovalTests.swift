@@ -1,3 +1,4 @@
+import MartletControlPlane
 import MartletEssentials
 import MartletMembership
 import MartletPlacement

@@ -86,7 +86,7 @@ import Testing
         var trees = Trees(topology.partitioning, loop: 0, loops: 1)
         let partition = PartitionID(rawValue: 3)
         let first = topology.partitioning.positions(of: partition).lowerBound
-        trees.doubt(first)
+        trees.invalidate(first)
         #expect(trees[partition] == nil)
         let chunks = 50
         var scans = 0
@@ -96,7 +96,7 @@ import Testing
             let place = scans % chunks
             let next = RecordKey.first(at: Position(rawValue: first.rawValue + UInt64(place)))
             #expect(!next.lexicographicallyPrecedes(scan.from) || place == 0)
-            if scans < chunks { trees.doubt(first) }
+            if scans < chunks { trees.invalidate(first) }
             #expect(
                 trees.finishScan(scan.token, .chunk([], next: place == 0 ? nil : next), &context))
         }

@@ -1,5 +1,6 @@
 internal import MartletAntiEntropy
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership

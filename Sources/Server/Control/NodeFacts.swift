@@ -1,4 +1,5 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
