@@ -520,7 +520,7 @@ final class Simulation {
         for counters in counters {
             for child in Mirror(reflecting: counters).children {
                 guard let name = child.label, let count = child.value as? UInt64 else { continue }
-                exercise.engine.add(name, Int(count))
+                exercise.engine.add(ShardCounters.reportedNames[name] ?? name, Int(count))
             }
         }
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
@@ -545,4 +545,13 @@ final class Simulation {
             }
         }
     }
+}
+
+extension ShardCounters {
+    /// The JSON fields of counters whose properties have other names.
+    fileprivate static let reportedNames = [
+        "fallbackCommands": "standIns", "fallbackWrites": "standInWrites",
+        "keysCleanedUp": "keysShed", "recordsRepaired": "recordsHealed",
+        "treeRequests": "treeQuestions",
+    ]
 }
