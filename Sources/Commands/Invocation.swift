@@ -9,7 +9,7 @@ public enum Invocation: Sendable {
     /// A command on several keys: a sequence of such operations.
     indirect case plan(MultiKeyPlan)
     /// About the connection, the server or the cluster: carried out by the session, which gets all
-    /// words of the command; their number is right.
+    /// arguments; the arity has been checked.
     case session(CommandID, [[UInt8]])
     /// Refused: an error to be answered at once.
     case failure(Reply)
@@ -20,7 +20,7 @@ public enum Invocation: Sendable {
     public static func interpret(
         _ parser: RequestParser, command: inout CommandID?
     ) -> Invocation {
-        interpret(parser, CommandTable.clientNames, command: &command)
+        interpret(parser, CommandTable.clientIndex, command: &command)
     }
 
     public static func interpret(_ parser: RequestParser) -> Invocation {
@@ -32,80 +32,102 @@ public enum Invocation: Sendable {
     public static func interpret(arguments: [[UInt8]]) -> Invocation {
         guard !arguments.isEmpty else { return .failure(.error("ERR empty command")) }
         var command: CommandID?
-        return interpret(ArgumentList(arguments), CommandTable.peerNames, command: &command)
+        return interpret(ArgumentList(arguments), CommandTable.peerIndex, command: &command)
     }
 
     static func interpret(
-        _ arguments: some RequestArguments, _ names: CommandIndex, command: inout CommandID?
+        _ arguments: some RequestArguments, _ index: CommandIndex, command: inout CommandID?
     ) -> Invocation {
-        guard let slot = names.find(arguments.keyword(0)) else {
+        guard let slot = index.find(arguments, at: 0) else {
             return .failure(.error(unknownCommand(arguments)))
         }
         command = slot.id
-        let count = arguments.argumentCount
-        let isCountRight = slot.arity >= 0 ? count == slot.arity : count >= -slot.arity
-        guard isCountRight, !slot.hasSubcommands || count == 1 else {
-            return interpretUnusual(slot, arguments, command: &command)
+        switch slot.shortcut {
+        case .get
+        where arguments.argumentCount == 2 && arguments.argumentSize(1) <= KeyRequest.keySizeMax:
+            return .key(KeyRequest(key: arguments.argument(1), operation: .get))
+        case .set
+        where arguments.argumentCount == 3 && arguments.argumentSize(1) <= KeyRequest.keySizeMax:
+            let operation = Operation.set(arguments.argument(2))
+            return .key(KeyRequest(key: arguments.argument(1), operation: operation))
+        case .get, .set, .none: return parse(arguments, as: slot.id, index, command: &command)
         }
-        return interpret(slot.id, slot.keys, arguments)
     }
 
-    /// A command of the right size.
-    private static func interpret(
-        _ id: CommandID, _ keys: CommandIndex.Keys, _ arguments: some RequestArguments
+    /// Resolves the subcommand, checks the arity and calls the spec's parser.
+    @inline(never)
+    private static func parse(
+        _ arguments: some RequestArguments, as id: CommandID, _ index: CommandIndex,
+        command: inout CommandID?
     ) -> Invocation {
-        // The two that matter most.
-        if id == .get, arguments.argumentSize(1) <= KeyRequest.keySizeMax {
-            return .key(KeyRequest(key: arguments.argument(1), operation: .get))
+        let spec = index.specs[Int(id.rawValue)]
+        if !spec.subcommands.isEmpty, arguments.argumentCount > 1 {
+            guard let subcommand = spec.subcommand(arguments.keyword(1)) else {
+                let name = text(arguments, 1, sizeMax: 128)
+                let container = text(arguments, 0).uppercased()
+                return .failure(.error("ERR unknown subcommand '\(name)'. Try \(container) HELP."))
+            }
+            command = subcommand.id
+            return parse(arguments, as: subcommand.id, index, command: &command)
         }
-        if id == .set, arguments.argumentCount == 3,
-            arguments.argumentSize(1) <= KeyRequest.keySizeMax
-        {
-            let operation = Operation.set(arguments.argument(2), .plain)
-            return .key(KeyRequest(key: arguments.argument(1), operation: operation))
+        guard spec.accepts(argumentCount: arguments.argumentCount) else {
+            return .failure(.error(spec.arityFailure.text))
         }
         do {
-            if keys == .several {
-                try checkKeys(of: id, arguments)
-                if let plan = try MultiKeyPlan(id, arguments) { return .plan(plan) }
+            switch spec.implementation {
+            case .key(let parser): return .key(try request(spec, arguments, parser))
+            case .plan(let parser):
+                try checkKeys(spec, arguments)
+                return .plan(MultiKeyPlan(try parser(arguments)))
+            case .keyOrPlan(let keyParser, let planParser):
+                try checkKeys(spec, arguments)
+                if let plan = try planParser(arguments) { return .plan(MultiKeyPlan(plan)) }
+                return .key(try request(spec, arguments, keyParser))
+            case .wrapper(let parser): return try parser(arguments)
+            case .session, .sessionAlone, .reply:
+                try checkKeys(spec, arguments)
+                return .session(id, arguments.arguments(from: 0))
             }
-            if keys != .none, let request = try KeyRequest(id, arguments) { return .key(request) }
-            if id == .dynamoCall { return try call(arguments) }
         } catch {
             return .failure(.error(error.text))
         }
-        return .session(id, copy(arguments))
     }
 
-    /// A container of subcommands, or a wrong number of words.
-    private static func interpretUnusual(
-        _ slot: CommandIndex.Slot, _ arguments: some RequestArguments, command: inout CommandID?
-    ) -> Invocation {
-        let spec = CommandTable.spec(slot.id)
-        let count = arguments.argumentCount
-        guard slot.hasSubcommands, count > 1 else {
-            return .failure(.error(spec.arityFailure.text))
+    private static func request(
+        _ spec: CommandSpec, _ arguments: some RequestArguments,
+        _ parser: CommandImplementation.KeyParser
+    ) throws(CommandFailure) -> KeyRequest {
+        var all = arguments.arguments(from: 0)
+        let body = try parser(ArgumentList(all))
+        guard let keyIndex = spec.keyIndex, keyIndex < all.count else { throw spec.arityFailure }
+        guard all[keyIndex].count <= KeyRequest.keySizeMax else { throw .keyTooLarge }
+        // Release fe9185f finds the key of a forwarded OBJECT or MEMORY only in upper case.
+        if !spec.isInternal {
+            uppercase(&all[0])
+            if spec.isSubcommand { uppercase(&all[1]) }
         }
-        guard let subcommand = spec.subcommand(arguments.keyword(1)) else {
-            let name = text(arguments, 1, sizeMax: 128)
-            let container = text(arguments, 0).uppercased()
-            return .failure(
-                .error("ERR unknown subcommand '\(name)'. Try \(container) HELP."))
+        let command = ParsedCommand(spec.name, all, keyIndex: keyIndex, body)
+        // The size of a value is checked when the command is evaluated.
+        let sizeMax = max(KeyRequest.payloadSizeMax, body.payloadSize)
+        guard spec.isInternal || command.payloadSize <= sizeMax else {
+            throw CommandFailure("ERR command exceeds maximum allowed size (\(sizeMax) bytes)")
         }
-        command = subcommand.id
-        guard subcommand.accepts(argumentCount: count) else {
-            return .failure(.error(subcommand.arityFailure.text))
+        return KeyRequest(
+            key: all[keyIndex], operation: .command(command), consistency: body.consistency)
+    }
+
+    private static func uppercase(_ name: inout [UInt8]) {
+        for index in 0..<name.count where name[index] &- UInt8(ascii: "a") < 26 {
+            name[index] &= ~0x20
         }
-        return interpret(subcommand.id, CommandIndex.keys(of: subcommand), arguments)
     }
 
     private static func checkKeys(
-        of id: CommandID, _ arguments: some RequestArguments
+        _ spec: CommandSpec, _ arguments: some RequestArguments
     ) throws(CommandFailure) {
-        let count = arguments.argumentCount
-        for keys in CommandTable.spec(id).keys {
-            for place in keys.places(argumentCount: count)
-            where arguments.argumentSize(place) > KeyRequest.keySizeMax {
+        for keys in spec.keys {
+            for index in keys.indices(in: arguments)
+            where arguments.argumentSize(index) > KeyRequest.keySizeMax {
                 throw .keyTooLarge
             }
         }
@@ -128,15 +150,11 @@ public enum Invocation: Sendable {
         return "ERR unknown command '\(name)', with args beginning with: \(shown)"
     }
 
-    /// The beginning of a word, up to its first NUL.
+    /// The beginning of an argument, up to its first NUL.
     private static func text(
         _ arguments: some RequestArguments, _ index: Int, sizeMax: Int = .max
     ) -> String {
         let bytes = arguments.argument(index).prefix(sizeMax).prefix { $0 != 0 }
         return String(decoding: bytes, as: UTF8.self)
-    }
-
-    private static func copy(_ arguments: some RequestArguments) -> [[UInt8]] {
-        (0..<arguments.argumentCount).map { arguments.argument($0) }
     }
 }

@@ -93,7 +93,7 @@ import Testing
         expected.quorums.dw = .all
         expected.timeoutMs = 50
         #expect(request.consistency == expected)
-        #expect(request.operation == .dynamoPut(context: [99], [118]))
+        #expect(request.operation.engineOperation == .dynamoPut(context: [99], [118]))
     }
 
     @Test func `a request's wishes go before its connection's`() throws {

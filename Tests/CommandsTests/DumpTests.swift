@@ -16,12 +16,12 @@ import Testing
     ]
 
     private func restore(_ payload: [UInt8], valueSizeMax: Int = 1 << 20) -> Outcome {
-        Operation.restore(RestoreRequest(payload: payload, timeToLive: 0))
+        Operation("RESTORE", arguments: [Array("0".utf8), payload])
             .evaluate(current: nil, nowMs: 1, valueSizeMax: valueSizeMax)
     }
 
     private func dump(_ value: [UInt8]) -> [UInt8] {
-        let outcome = Operation.dump.evaluate(current: StringView(bytes: value), nowMs: 1)
+        let outcome = Operation("DUMP").evaluate(current: StringView(bytes: value), nowMs: 1)
         guard case .bulk(let payload) = outcome.reply else { return [] }
         return payload
     }
@@ -72,22 +72,20 @@ import Testing
 
     @Test func `restoring checks in Redis' order`() {
         let view = StringView(bytes: [1])
-        var request = RestoreRequest(payload: [], timeToLive: -1)
-        let operation = Operation.restore(request)
+        let operation = Operation("RESTORE", "-1", "")
         #expect(
             operation.evaluate(current: view, nowMs: 1).reply
                 == .error("BUSYKEY Target key name already exists."))
         #expect(
             operation.evaluate(current: nil, nowMs: 1).reply
                 == .error("ERR Invalid TTL value, must be >= 0"))
-        request = RestoreRequest(payload: dump([1, 2]), timeToLive: 500)
+        var arguments = [Array("500".utf8), dump([1, 2])]
         #expect(
-            Operation.restore(request).evaluate(current: nil, nowMs: 1000)
+            Operation("RESTORE", arguments: arguments).evaluate(current: nil, nowMs: 1000)
                 == Outcome(.ok, .assign([1, 2], deadline: .set(1500))))
-        request.isAbsolute = true
-        request.replaces = true
+        arguments += [Array("ABSTTL".utf8), Array("REPLACE".utf8)]
         #expect(
-            Operation.restore(request).evaluate(current: view, nowMs: 1000)
+            Operation("RESTORE", arguments: arguments).evaluate(current: view, nowMs: 1000)
                 == Outcome(.ok, .delete))
     }
 

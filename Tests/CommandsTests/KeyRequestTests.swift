@@ -88,46 +88,74 @@ import Testing
     }
 
     @Test func `no value grows past the bound`() {
-        let large = [UInt8](repeating: 0, count: 101)
+        let large = String(repeating: "x", count: 101)
         let view = StringView(bytes: [UInt8](repeating: 0, count: 60))
         let operations: [Operation] = [
-            .set(large, .plain), .setIfAbsent(large), .getSet(large),
-            .append([UInt8](repeating: 0, count: 41)), .setRange(offset: 100, [1]),
-            .setRange(offset: .max, [1]), .setBit(offset: 800, true),
-            .setBit(offset: .max - 64, true),
-            .setExpiring(large, Expiry(10, .seconds, isAbsolute: false)),
-            .bitField([BitFieldStep(.set(1), isSigned: false, bits: 8, offset: 800)]),
+            Operation("SET", large), Operation("SET", large, "XX"), Operation("SETNX", large),
+            Operation("GETSET", large), Operation("SETEX", "10", large),
+            Operation("APPEND", String(large.prefix(41))), Operation("SETRANGE", "100", "x"),
+            Operation("SETRANGE", "\(Int64.max)", "x"), Operation("SETBIT", "800", "1"),
+            Operation("SETBIT", "\(Int64.max - 64)", "1"),
+            Operation("BITFIELD", "SET", "u8", "800", "1"),
         ]
         for operation in operations {
             let outcome = operation.evaluate(
                 current: view, nowMs: Self.nowMs, valueSizeMax: 100)
+            #expect(operation.kind != .read)
             #expect(outcome.reply.isError)
             #expect(outcome.mutation == nil)
         }
     }
 
+    /// Release fe9185f routes a forwarded `OBJECT` or `MEMORY` by its upper-case name.
+    @Test(arguments: [
+        ("object encoding k", "OBJECT ENCODING k"), ("Memory usage k", "MEMORY USAGE k"),
+        ("set k v nx px 5", "SET k v nx px 5"), ("martlet.del k v -1", "martlet.del k v -1"),
+    ])
+    func `a request is forwarded with its own arguments`(command: String, forwarded: String) {
+        let arguments = command.split(separator: " ").map { Array($0.utf8) }
+        guard case .key(let request) = Invocation.interpret(arguments: arguments) else {
+            Issue.record("not a key request")
+            return
+        }
+        #expect(request.arguments == forwarded.split(separator: " ").map { Array($0.utf8) })
+        #expect(KeyRequest.key(ofForwarded: request.arguments) == Array("k".utf8))
+    }
+
+    @Test func `arguments that are kept count toward the payload`() {
+        let ignored = String(repeating: "9", count: 100_000)
+        #expect(Operation("SET", "v", "EX", "10").payloadSize == 1)
+        #expect(Operation("SET", "v", "EX", ignored, "EX", "10").payloadSize > 90_000)
+    }
+
+    @Test func `an operation built from invalid arguments replies with the error`() {
+        let outcome = Operation("SET", "v", "NX", "XX").evaluate(current: nil, nowMs: 0)
+        #expect(outcome == Outcome(.error("ERR syntax error")))
+    }
+
+    @Test func `an operation is two machine words at most`() {
+        #expect(MemoryLayout<Operation>.stride <= 16)
+    }
+
     @Test func `counters are increments, not assignments`() {
         let view = StringView(bytes: Array("12".utf8))
-        let whole = Operation.increment(-2).evaluate(current: view, nowMs: Self.nowMs)
+        let whole = Operation("DECRBY", "2").evaluate(current: view, nowMs: Self.nowMs)
         #expect(whole == Outcome(.integer(10), .increment(-2)))
-        let decimal = Operation.incrementDecimal(FixedDecimal(3))
+        let decimal = Operation("INCRBYFLOAT", "3")
             .evaluate(current: view, nowMs: Self.nowMs)
         #expect(decimal == Outcome(.bulk("15"), .incrementDecimal(FixedDecimal(3))))
     }
 
     @Test func `a deadline in the past deletes`() {
         let view = StringView(bytes: [1])
-        let past = Expiry(1, .seconds, isAbsolute: true)
-        var options = SetOptions()
-        options.deadline = .expire(past)
         #expect(
-            Operation.set([1], options).evaluate(current: nil, nowMs: Self.nowMs)
+            Operation("SET", "v", "EXAT", "1").evaluate(current: nil, nowMs: Self.nowMs)
                 == Outcome(.ok, .delete))
         #expect(
-            Operation.expire(past, []).evaluate(current: view, nowMs: Self.nowMs)
+            Operation("EXPIREAT", "1").evaluate(current: view, nowMs: Self.nowMs)
                 == Outcome(.integer(1), .delete))
         #expect(
-            Operation.getEx(.expire(past)).evaluate(current: view, nowMs: Self.nowMs)
+            Operation("GETEX", "EXAT", "1").evaluate(current: view, nowMs: Self.nowMs)
                 == Outcome(.bulk([1]), .delete))
     }
 }

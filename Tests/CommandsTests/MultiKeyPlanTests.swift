@@ -21,20 +21,18 @@ import Testing
 
     @Test func `a rename writes the destination before it deletes the source`() throws {
         var plan = try plan("RENAME a b")
-        #expect(plan.advance(replies: []) == .requests([key("a", .readEntry)]))
-        var options = SetOptions()
-        options.deadline = .expire(Expiry(5000, .milliseconds, isAbsolute: true))
+        #expect(plan.advance(replies: []) == .requests([key("a", Operation("martlet.read"))]))
         #expect(
             plan.advance(replies: [.array([.bulk("v"), .integer(5000)])])
-                == .requests([key("b", .set([118], options))]))
-        let moved = StringView(bytes: [118], deadlineMs: 5000)
-        #expect(plan.advance(replies: [.ok]) == .requests([key("a", .deleteUnchanged(moved))]))
+                == .requests([key("b", Operation("SET", "v", "PXAT", "5000"))]))
+        let delete = Operation("martlet.del", "v", "5000")
+        #expect(plan.advance(replies: [.ok]) == .requests([key("a", delete)]))
         #expect(plan.advance(replies: [.integer(1)]) == .finished(.ok))
     }
 
     @Test func `a source written to meanwhile is not deleted`() {
         let moved = StringView(bytes: [1])
-        let operation = Operation.deleteUnchanged(moved)
+        let operation = Operation("martlet.del", arguments: [moved.bytes, Array("-1".utf8)])
         #expect(operation.evaluate(current: moved, nowMs: 0).mutation == .delete)
         let newer = StringView(bytes: [2])
         #expect(operation.evaluate(current: newer, nowMs: 0) == Outcome(.integer(0)))
@@ -75,7 +73,7 @@ import Testing
             default: result ^ value[place]
             }
         }
-        guard case .requests(let writes) = step, case .set(let result, _) = writes[0].operation
+        guard case .requests(let writes) = step, case .set(let result) = writes[0].operation
         else {
             Issue.record("no result")
             return
@@ -186,10 +184,10 @@ import Testing
             #expect(requests.count <= 8192)
             for request in requests { keys.insert(request.key) }
             replies = requests.map { request in
-                switch request.operation {
-                case .get: .bulk(request.key)
-                case .set: .ok
-                case .exists: .integer(name == "EXISTS" ? 1 : 0)
+                switch request.operation.name {
+                case "get": .bulk(request.key)
+                case "set": .ok
+                case "exists": .integer(name == "EXISTS" ? 1 : 0)
                 default: .integer(1)
                 }
             }

@@ -1,10 +1,11 @@
-/// What is to be known of a command before it is run: the one source of arity errors, of
-/// `COMMAND`'s replies and of what a session may run when.
+/// The definition of a command: the source of arity errors, `COMMAND` replies and ACL categories,
+/// and how the command is parsed and run.
 public struct CommandSpec: Sendable {
-    public let id: CommandID
+    /// Assigned by the command table.
+    public internal(set) var id = CommandID(index: 0)
     /// In lower case; a subcommand's begins with its container's, as in `client|id`.
     public let name: String
-    /// Words including the name; negative for a least number of them.
+    /// The number of arguments including the name; negative for a minimum.
     public let arity: Int
     public let group: CommandGroup
     /// The version of Redis that first had it; of Martlet for Martlet's own.
@@ -17,15 +18,18 @@ public struct CommandSpec: Sendable {
     public let complexity: String
     public let summary: String
     public let deprecation: Deprecation?
-    public let subcommands: [CommandSpec]
+    public internal(set) var subcommands: [CommandSpec]
+    /// Whether only nodes send it. Clients can neither run nor list it.
+    let isInternal: Bool
+    let implementation: CommandImplementation
 
     init(
-        _ id: CommandID, _ name: String, arity: Int, group: CommandGroup, since: String,
+        _ name: String, arity: Int, group: CommandGroup, since: String,
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
         tips: [String] = [], complexity: String = "", summary: String,
-        deprecation: Deprecation? = nil, subcommands: [CommandSpec] = []
+        deprecation: Deprecation? = nil, subcommands: [CommandSpec] = [],
+        isInternal: Bool = false, run implementation: CommandImplementation = .session
     ) {
-        self.id = id
         self.name = name
         self.arity = arity
         self.group = group
@@ -38,7 +42,15 @@ public struct CommandSpec: Sendable {
         self.summary = summary
         self.deprecation = deprecation
         self.subcommands = subcommands
+        self.isInternal = isInternal
+        self.implementation = implementation
     }
+
+    /// The index of the first key among the arguments; nil if the command names no key.
+    var keyIndex: Int? { keys.first?.first }
+
+    /// Whether a session runs it with none of the connection's other commands in flight.
+    public var runsAlone: Bool { if case .sessionAlone = implementation { true } else { false } }
 
     public func accepts(argumentCount: Int) -> Bool {
         arity >= 0 ? argumentCount == arity : argumentCount >= -arity
@@ -49,7 +61,7 @@ public struct CommandSpec: Sendable {
         keys.isEmpty && categories.isSuperset(of: [.keyspace, .write])
     }
 
-    /// Redis' answer to a wrong number of words.
+    /// Redis' answer to a wrong number of arguments.
     public var arityFailure: CommandFailure {
         CommandFailure("ERR wrong number of arguments for '\(name)' command")
     }
@@ -63,38 +75,11 @@ public struct Deprecation: Sendable {
     public let replacement: String
 }
 
-/// Where a command's keys stand among its words.
-public struct KeySpec: Sendable {
-    /// Place of the first key.
-    public let first: Int
-    /// Place of the last key counted from the first one; negative counts from the last word.
-    public let last: Int
-    public let step: Int
-    public let access: KeyAccess
-    /// What Redis has to add.
-    public let notes: String?
-
-    init(
-        from first: Int, last: Int, step: Int, _ access: KeyAccess, notes: String? = nil
-    ) {
-        self.first = first
-        self.last = last
-        self.step = step
-        self.access = access
-        self.notes = notes
-    }
-
-    /// Places of the keys in a command of `argumentCount` words.
-    func places(argumentCount: Int) -> [Int] {
-        let end = last >= 0 ? first + last : argumentCount + last
-        guard first < argumentCount, first <= end else { return [] }
-        return Array(stride(from: first, through: min(end, argumentCount - 1), by: step))
-    }
-}
-
 /// What a command is about, in the words of `COMMAND DOCS`.
 public enum CommandGroup: String, Sendable {
     case connection, server, generic, string, bitmap, cluster, transactions, pubsub, scripting
+    case hash, set, list, hyperloglog, geo, stream
+    case sortedSet = "sorted-set"
     case martlet
 }
 
@@ -116,37 +101,48 @@ public struct CommandFlags: OptionSet, Sendable {
     /// Allowed before `AUTH`.
     public static let noAuth = CommandFlags(rawValue: 1 << 9)
     public static let noMulti = CommandFlags(rawValue: 1 << 10)
-    public static let allowBusy = CommandFlags(rawValue: 1 << 11)
-    public static let skipSlowlog = CommandFlags(rawValue: 1 << 12)
+    /// The positions of the keys depend on other arguments.
+    public static let movableKeys = CommandFlags(rawValue: 1 << 11)
+    public static let allowBusy = CommandFlags(rawValue: 1 << 12)
+    public static let skipSlowlog = CommandFlags(rawValue: 1 << 13)
 
     static let names = [
         "write", "readonly", "denyoom", "admin", "pubsub", "noscript", "loading", "stale", "fast",
-        "no_auth", "no_multi", "allow_busy", "skip_slowlog",
+        "no_auth", "no_multi", "movablekeys", "allow_busy", "skip_slowlog",
     ]
 }
 
 /// Categories of access control in the order in which Redis lists them.
 public struct CommandCategories: OptionSet, Sendable {
-    public let rawValue: UInt16
-    public init(rawValue: UInt16) { self.rawValue = rawValue }
+    public let rawValue: UInt32
+    public init(rawValue: UInt32) { self.rawValue = rawValue }
 
     public static let keyspace = CommandCategories(rawValue: 1 << 0)
     public static let read = CommandCategories(rawValue: 1 << 1)
     public static let write = CommandCategories(rawValue: 1 << 2)
-    public static let string = CommandCategories(rawValue: 1 << 3)
-    public static let bitmap = CommandCategories(rawValue: 1 << 4)
-    public static let pubsub = CommandCategories(rawValue: 1 << 5)
-    public static let admin = CommandCategories(rawValue: 1 << 6)
-    public static let fast = CommandCategories(rawValue: 1 << 7)
-    public static let slow = CommandCategories(rawValue: 1 << 8)
-    public static let dangerous = CommandCategories(rawValue: 1 << 9)
-    public static let connection = CommandCategories(rawValue: 1 << 10)
-    public static let transaction = CommandCategories(rawValue: 1 << 11)
-    public static let scripting = CommandCategories(rawValue: 1 << 12)
+    public static let set = CommandCategories(rawValue: 1 << 3)
+    public static let sortedSet = CommandCategories(rawValue: 1 << 4)
+    public static let list = CommandCategories(rawValue: 1 << 5)
+    public static let hash = CommandCategories(rawValue: 1 << 6)
+    public static let string = CommandCategories(rawValue: 1 << 7)
+    public static let bitmap = CommandCategories(rawValue: 1 << 8)
+    public static let hyperLogLog = CommandCategories(rawValue: 1 << 9)
+    public static let geo = CommandCategories(rawValue: 1 << 10)
+    public static let stream = CommandCategories(rawValue: 1 << 11)
+    public static let pubsub = CommandCategories(rawValue: 1 << 12)
+    public static let admin = CommandCategories(rawValue: 1 << 13)
+    public static let fast = CommandCategories(rawValue: 1 << 14)
+    public static let slow = CommandCategories(rawValue: 1 << 15)
+    public static let blocking = CommandCategories(rawValue: 1 << 16)
+    public static let dangerous = CommandCategories(rawValue: 1 << 17)
+    public static let connection = CommandCategories(rawValue: 1 << 18)
+    public static let transaction = CommandCategories(rawValue: 1 << 19)
+    public static let scripting = CommandCategories(rawValue: 1 << 20)
 
-    static let names = [
-        "@keyspace", "@read", "@write", "@string", "@bitmap", "@pubsub", "@admin", "@fast", "@slow",
-        "@dangerous", "@connection", "@transaction", "@scripting",
+    public static let names = [
+        "@keyspace", "@read", "@write", "@set", "@sortedset", "@list", "@hash", "@string",
+        "@bitmap", "@hyperloglog", "@geo", "@stream", "@pubsub", "@admin", "@fast", "@slow",
+        "@blocking", "@dangerous", "@connection", "@transaction", "@scripting",
     ]
 }
 
@@ -163,7 +159,7 @@ public struct KeyAccess: OptionSet, Sendable {
     public static let update = KeyAccess(rawValue: 1 << 5)
     public static let insert = KeyAccess(rawValue: 1 << 6)
     public static let delete = KeyAccess(rawValue: 1 << 7)
-    /// What is done depends on the other words.
+    /// What is done depends on the other arguments.
     public static let variable = KeyAccess(rawValue: 1 << 8)
 
     static let names = [

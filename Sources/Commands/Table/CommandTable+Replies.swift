@@ -6,25 +6,8 @@ extension CommandTable {
     /// The reply to `COMMAND` and its subcommands and to any `HELP`; nil for all other commands. In
     /// the form of the newest protocol, from which the encoder derives the older one.
     public static func reply(to id: CommandID, _ arguments: [[UInt8]]) -> Reply? {
-        switch id {
-        case .command: return .array(all.map(info))
-        case .commandInfo where arguments.count == 2: return .array(all.map(info))
-        case .commandInfo:
-            return .array(arguments.dropFirst(2).map { find($0).map(info) ?? .null })
-        case .commandCount: return .integer(Int64(all.count))
-        case .commandDocs: return docs(of: arguments)
-        case .commandList: return list(arguments)
-        case .commandGetKeys: return keys(of: arguments, withAccess: false)
-        case .commandGetKeysAndFlags: return keys(of: arguments, withAccess: true)
-        default: return CommandHelp.reply(to: id)
-        }
-    }
-
-    /// Finds `get`, or `client|id`.
-    public static func find(_ name: [UInt8]) -> CommandSpec? {
-        let parts = name.split(separator: UInt8(ascii: "|"), omittingEmptySubsequences: false)
-        guard parts.count <= 2 else { return nil }
-        return find(Keyword(Array(parts[0])), parts.count == 2 ? Keyword(Array(parts[1])) : nil)
+        guard case .reply(let reply) = spec(id).implementation else { return nil }
+        return reply(arguments)
     }
 
     /// Commands and subcommands in one row.
@@ -32,9 +15,14 @@ extension CommandTable {
 
     // MARK: Info
 
+    static func infoReply(_ arguments: [[UInt8]]) -> Reply {
+        guard arguments.count > 2 else { return .array(all.map(info)) }
+        return .array(arguments.dropFirst(2).map { find($0).map(info) ?? .null })
+    }
+
     private static func info(_ spec: CommandSpec) -> Reply {
-        let first = spec.keys.first
-        let last = spec.keys.last
+        let first = spec.keys.first { !$0.isCounted }
+        let last = spec.keys.last { !$0.isCounted }
         return .array([
             .bulk(spec.name),
             .integer(Int64(spec.arity)),
@@ -50,36 +38,40 @@ extension CommandTable {
         ])
     }
 
-    private static func statuses(_ bits: UInt16, _ names: [String]) -> [Reply] {
-        names.indices.filter { bits & 1 << UInt16($0) != 0 }.map { .simple(names[$0]) }
+    private static func statuses(_ bits: some BinaryInteger, _ names: [String]) -> [Reply] {
+        names.indices.filter { (bits >> $0) & 1 == 1 }.map { .simple(names[$0]) }
     }
 
     private static func keySpec(_ keys: KeySpec) -> Reply {
         let notes: [Reply] = keys.notes.map { [.bulk("notes"), .bulk($0)] } ?? []
+        let search: [Reply] =
+            keys.isCounted
+            ? [
+                .bulk("keynumidx"), .integer(0), .bulk("firstkey"), .integer(1),
+                .bulk("keystep"), .integer(1),
+            ]
+            : [
+                .bulk("lastkey"), .integer(Int64(keys.last)),
+                .bulk("keystep"), .integer(Int64(keys.step)), .bulk("limit"), .integer(0),
+            ]
+        let type: String = keys.isCounted ? "keynum" : "range"
+        let start = Int64(keys.isCounted ? keys.first - 1 : keys.first)
         return .map(
             notes + [
                 .bulk("flags"), .set(statuses(keys.access.rawValue, KeyAccess.names)),
                 .bulk("begin_search"),
                 .map([
                     .bulk("type"), .bulk("index"),
-                    .bulk("spec"), .map([.bulk("index"), .integer(Int64(keys.first))]),
+                    .bulk("spec"), .map([.bulk("index"), .integer(start)]),
                 ]),
                 .bulk("find_keys"),
-                .map([
-                    .bulk("type"), .bulk("range"),
-                    .bulk("spec"),
-                    .map([
-                        .bulk("lastkey"), .integer(Int64(keys.last)),
-                        .bulk("keystep"), .integer(Int64(keys.step)),
-                        .bulk("limit"), .integer(0),
-                    ]),
-                ]),
+                .map([.bulk("type"), .bulk(type), .bulk("spec"), .map(search)]),
             ])
     }
 
     // MARK: Docs
 
-    private static func docs(of arguments: [[UInt8]]) -> Reply {
+    static func docsReply(_ arguments: [[UInt8]]) -> Reply {
         let specs = arguments.count == 2 ? all : arguments.dropFirst(2).compactMap(find)
         return .map(specs.flatMap(namedDocs))
     }
@@ -110,7 +102,7 @@ extension CommandTable {
 
     // MARK: List
 
-    private static func list(_ arguments: [[UInt8]]) -> Reply {
+    static func listReply(_ arguments: [[UInt8]]) -> Reply {
         guard arguments.count > 2 else { return .array(flat.map { .bulk($0.name) }) }
         guard arguments.count == 5, Keyword(arguments[2]) == .filterBy else {
             return .error(CommandFailure.syntax.text)
@@ -133,21 +125,21 @@ extension CommandTable {
 
     // MARK: Keys
 
-    private static func keys(of arguments: [[UInt8]], withAccess: Bool) -> Reply {
-        let words = Array(arguments.dropFirst(2))
-        guard let use = CommandUse(in: ArgumentList(words)) else {
+    static func keysReply(_ arguments: [[UInt8]], withAccess: Bool) -> Reply {
+        let command = Array(arguments.dropFirst(2))
+        guard let use = CommandUse(in: ArgumentList(command)) else {
             return .error("ERR Invalid command specified")
         }
         let spec = use.spec
         guard !spec.keys.isEmpty else {
             return .error("ERR The command has no key arguments")
         }
-        guard spec.accepts(argumentCount: words.count) else {
+        guard spec.accepts(argumentCount: command.count) else {
             return .error("ERR Invalid number of arguments specified for command")
         }
         return .array(
-            use.keys(in: ArgumentList(words)).map { key in
-                let name = Reply.bulk(words[key.index])
+            use.keys(in: ArgumentList(command)).map { key in
+                let name = Reply.bulk(command[key.index])
                 guard withAccess else { return name }
                 return .array([name, .set(statuses(key.access.rawValue, KeyAccess.names))])
             })
@@ -157,6 +149,6 @@ extension CommandTable {
 extension CommandCategories {
     /// - Parameter name: such as `@read`.
     public func isNamed(_ name: String) -> Bool {
-        Self.names.firstIndex(of: name).map { rawValue & 1 << UInt16($0) != 0 } ?? false
+        Self.names.firstIndex(of: name).map { rawValue & 1 << UInt32($0) != 0 } ?? false
     }
 }

@@ -16,7 +16,7 @@ public struct CommandUse: Sendable {
     /// Looks up the command, or its subcommand, whose name is at `start`; nil if there is none.
     public init?(in arguments: some RequestArguments, at start: Int = 0) {
         let count = arguments.argumentCount - start
-        guard count > 0, var spec = CommandTable.find(arguments.keyword(start), nil) else {
+        guard count > 0, var spec = CommandTable.find(arguments, at: start) else {
             return nil
         }
         if count > 1, !spec.subcommands.isEmpty {
@@ -44,26 +44,8 @@ public struct CommandUse: Sendable {
 
     public func keys(in arguments: some RequestArguments) -> [Key] {
         spec.keys.flatMap { keys in
-            let access = access(of: keys, in: arguments)
-            return keys.places(argumentCount: arguments.argumentCount - start).map {
-                Key(index: start + $0, access: access)
-            }
+            let access = keys.access(in: arguments, at: start)
+            return keys.indices(in: arguments, at: start).map { Key(index: $0, access: access) }
         }
-    }
-
-    /// Narrows an access that depends on the command's options.
-    private func access(of keys: KeySpec, in arguments: some RequestArguments) -> KeyAccess {
-        guard keys.access.contains(.variable) else { return keys.access }
-        func has(_ option: Keyword, from first: Int) -> Bool {
-            (start..<arguments.argumentCount).dropFirst(first).contains {
-                arguments.keyword($0) == option
-            }
-        }
-        if spec.id == .set {
-            return has(.get, from: 3) ? [.readWrite, .access, .update] : [.overwrite, .update]
-        }
-        guard spec.id == .bitField else { return keys.access }
-        let writes = has("set", from: 2) || has("incrby", from: 2)
-        return writes ? [.readWrite, .access, .update] : [.readOnly, .access]
     }
 }

@@ -1,0 +1,44 @@
+internal import MartletCausality
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+
+/// `DCALL AFTER context DO DGET key`: a read that shows no less than its client has seen of the key
+/// (Terry et al., "Session Guarantees for Weakly Consistent Replicated Data", 1994, section 4).
+///
+/// It asks as few replicas as the client says; where these are behind, a majority, and then all.
+/// What all primaries together do not know was purged or flushed, so their answer always counts.
+struct CausalRead: MultiKeyCommand {
+    private var request: KeyRequest
+    private let seen: CausalContext
+    /// The last is tried first.
+    private var wider: [Quorum] = [.all, .quorum]
+
+    init(_ request: KeyRequest, after token: [UInt8]) throws(CommandFailure) {
+        self.request = request
+        do {
+            seen = try ContextToken.decode(token, of: request.key).context
+        } catch {
+            throw CommandFailure(error.text)
+        }
+    }
+
+    var runsAlone: Bool { false }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        guard let reply = replies.first else { return .requests([request]) }
+        guard !includesSeen(reply), let quorum = wider.popLast() else { return .finished(reply) }
+        var consistency = request.consistency ?? ConsistencyOverride()
+        consistency.quorums.r = quorum
+        consistency.quorums.pr = quorum
+        request.consistency = consistency
+        return .requests([request])
+    }
+
+    private func includesSeen(_ reply: Reply) -> Bool {
+        guard case .array(let parts) = reply, case .bulk(let token) = parts.first,
+            let found = try? ContextToken.decode(token, of: request.key)
+        else { return false }
+        return found.context.includes(seen)
+    }
+}

@@ -1,0 +1,30 @@
+internal import MartletEssentials
+internal import MartletRESP
+
+/// The operations that the engine evaluates itself, because they need more than a key's value.
+public enum EngineOperation: Sendable, Equatable {
+    case dynamoGet
+    indirect case dynamoPut(context: [UInt8], [UInt8])
+    case dynamoDelete(context: [UInt8])
+    /// `DEXPORT` and `DIMPORT`: the key's record, with its dots.
+    case dynamoExport
+    case dynamoImport([UInt8])
+    /// For `WATCH`: a number that changes with every write to the key.
+    case version
+    case idleTime
+    /// The commands between `MULTI` and `EXEC`.
+    indirect case transaction(SlotTransaction)
+}
+
+extension KeyOperation {
+    init(
+        engine operation: EngineOperation, _ kind: Operation.Kind, payloadSize: Int = 0,
+        workload: Workload? = nil, traits: Traits = []
+    ) {
+        self.init(kind, payloadSize: payloadSize, workload: workload, traits: traits) { _ in
+            invariant(false, "the engine evaluates this operation itself")
+            return Outcome(.null)
+        }
+        engineOperation = operation
+    }
+}

@@ -1,0 +1,84 @@
+/// The result of parsing a single-key command: how to evaluate it, and what the engine needs to
+/// know to schedule it.
+///
+/// Redis checks some arguments only once it has the value. A parser leaves those checks to
+/// `evaluate`, so that errors come in Redis' order.
+struct KeyOperation: Sendable {
+    typealias Evaluator = @Sendable (EvaluationInput) throws(CommandFailure) -> Outcome
+
+    /// Properties that most commands do not have.
+    struct Traits: OptionSet, Sendable {
+        let rawValue: UInt8
+
+        /// Does not reset the key's idle time.
+        static let noAccess = Traits(rawValue: 1 << 0)
+        /// Either replaces the value or leaves the key unchanged, as `SET NX` does.
+        static let mayKeepValue = Traits(rawValue: 1 << 1)
+        /// Replies with the time that is left until the key expires.
+        static let readsTimeToLive = Traits(rawValue: 1 << 2)
+        /// The reply depends on the key's causal context.
+        static let showsContext = Traits(rawValue: 1 << 3)
+        /// The client supplies the context to supersede, so no replica has to be read.
+        static let suppliesContext = Traits(rawValue: 1 << 4)
+    }
+
+    let kind: Operation.Kind
+    let payloadSize: Int
+    let workload: Workload
+    let traits: Traits
+    let evaluate: Evaluator
+    var engineOperation: EngineOperation?
+    /// The quorums and the timeout among the command's own options.
+    var consistency: ConsistencyOverride?
+
+    /// - Parameters:
+    ///   - payloadSize: bytes of the data to be stored.
+    ///   - workload: by default a read processes the whole value, a blind write stores its payload,
+    ///     and any other write stores both.
+    init(
+        _ kind: Operation.Kind, payloadSize: Int = 0, workload: Workload? = nil,
+        traits: Traits = [], evaluate: @escaping Evaluator
+    ) {
+        let usual: Workload =
+            switch kind {
+            case .read: .readsValue
+            case .blindWrite: .stores(payloadSize)
+            case .readModifyWrite: .rewritesValue(adding: payloadSize)
+            }
+        self.kind = kind
+        self.payloadSize = payloadSize
+        self.workload = workload ?? usual
+        self.traits = traits
+        self.evaluate = evaluate
+    }
+}
+
+/// An estimate of the bytes that an operation processes, as a function of the value's size. The
+/// engine uses it to spread heavy commands over several passes of the loop.
+struct Workload: Sendable {
+    var fixed = 0
+    var perValueByte = 0
+    /// The value's size is clamped to this range first.
+    var sizes = 0...Int.max
+
+    /// Negligible, whatever the value's size.
+    static let constant = Workload()
+    static let readsValue = Workload(perValueByte: 1)
+
+    static func stores(_ size: Int) -> Workload { Workload(fixed: Operation.storingCost * size) }
+
+    static func rewritesValue(adding size: Int) -> Workload {
+        Workload(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
+    }
+
+    /// Rewrites a value that grows to hold `count` bytes at `offset`. A write beyond the largest
+    /// possible value fails without growing it.
+    static func writes(_ count: Int, at offset: Int64) -> Workload {
+        let end = offset < Int64(EvaluationInput.valueSizeMaxOfRedis) ? Int(offset) + count : 0
+        return Workload(perValueByte: Operation.storingCost, sizes: end...Int.max)
+    }
+
+    func bytes(onValueOf size: Int) -> Int {
+        fixed + perValueByte * min(max(size, sizes.lowerBound), sizes.upperBound)
+    }
+}

@@ -1,0 +1,115 @@
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+
+/// Commands that read or write several strings.
+enum MultiStringCommands {
+    static let all: [CommandSpec] = [
+        CommandSpec(
+            "mget", arity: -2, group: .string, since: "1.0.0",
+            flags: [.readonly, .fast],
+            categories: [.read, .string, .fast],
+            keys: [KeySpec(from: 1, last: -1, step: 1, [.readOnly, .access])],
+            tips: ["request_policy:multi_shard"],
+            complexity: "O(N) where N is the number of keys to retrieve.",
+            summary: "Get the values of all the given keys",
+            run: .plan(MultiGet.init)),
+        CommandSpec(
+            "mset", arity: -3, group: .string, since: "1.0.1",
+            flags: [.write, .denyoom],
+            categories: [.write, .string, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 2, [.overwrite, .update])],
+            tips: ["request_policy:multi_shard", "response_policy:all_succeeded"],
+            complexity: "O(N) where N is the number of keys to set.",
+            summary: "Set multiple keys to multiple values",
+            run: .plan(MultiSet.init)),
+        CommandSpec(
+            "msetnx", arity: -3, group: .string, since: "1.0.1",
+            flags: [.write, .denyoom],
+            categories: [.write, .string, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 2, [.overwrite, .insert])],
+            tips: ["request_policy:multi_shard", "response_policy:agg_min"],
+            complexity: "O(N) where N is the number of keys to set.",
+            summary: "Set multiple keys to multiple values, only if none of the keys exist",
+            run: .plan(MultiSetIfAbsent.init)),
+    ]
+}
+
+private struct MultiGet: MultiKeyCommand {
+    private var keys: KeyBatches
+    private var values: [Reply] = []
+
+    init(_ arguments: any RequestArguments) { keys = KeyBatches(arguments, from: 1) }
+
+    var runsAlone: Bool { false }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        values += replies
+        if let batch = keys.next() { return .each(batch, .get) }
+        defer { values = [] }
+        return .finished(.array(values))
+    }
+}
+
+private struct MultiSet: MultiKeyCommand {
+    private var pairs: KeyBatches
+
+    init(_ arguments: any RequestArguments) throws(CommandFailure) {
+        pairs = try KeyBatches(pairsOf: "mset", arguments)
+    }
+
+    var runsAlone: Bool { false }
+    var writesBlindly: Bool { true }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        pairs.nextWrites() ?? .finished(.ok)
+    }
+}
+
+private struct MultiSetIfAbsent: MultiKeyCommand {
+    private var unchecked: KeyBatches
+    private var unwritten: KeyBatches
+    /// True once no key was found to exist.
+    private(set) var writesBlindly = false
+
+    init(_ arguments: any RequestArguments) throws(CommandFailure) {
+        unchecked = try KeyBatches(pairsOf: "msetnx", arguments)
+        unwritten = unchecked
+    }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        if !writesBlindly {
+            if replies.contains(.integer(1)) { return .finished(.integer(0)) }
+            if let batch = unchecked.next() { return .each(batch, .exists) }
+            writesBlindly = true
+        }
+        return unwritten.nextWrites() ?? .finished(.integer(1))
+    }
+}
+
+extension KeyBatches {
+    fileprivate init(pairsOf name: String, _ arguments: any RequestArguments) throws(CommandFailure)
+    {
+        guard arguments.argumentCount % 2 == 1 else {
+            throw CommandFailure("ERR wrong number of arguments for '\(name)' command")
+        }
+        self.init(arguments, from: 1, step: 2)
+    }
+
+    /// The writes of the next batch of pairs. If a key is repeated, its last value wins.
+    fileprivate mutating func nextWrites() -> MultiKeyPlan.Step? {
+        guard let indices = nextIndices() else { return nil }
+        var seen: Set<[UInt8]> = []
+        var writes: [KeyRequest] = []
+        for index in indices.reversed() {
+            let key = arguments[index]
+            guard seen.insert(key).inserted else { continue }
+            writes.append(KeyRequest(key: key, operation: .set(arguments[index + 1])))
+        }
+        return .requests(writes)
+    }
+}
+
+extension CommandID {
+    public static let mget = CommandID(named: "mget")
+}

@@ -1,0 +1,63 @@
+internal import MartletRESP
+
+/// Where a command's keys are among its arguments.
+public struct KeySpec: Sendable {
+    /// An access that depends on whether the command has one of some options.
+    struct ConditionalAccess: Sendable {
+        let options: [Keyword]
+        /// The index of the first argument that can be an option.
+        let from: Int
+        let present: KeyAccess
+        let absent: KeyAccess
+    }
+
+    /// The index of the first key.
+    let first: Int
+    /// The index of the last key relative to the first; negative counts from the last argument.
+    let last: Int
+    let step: Int
+    /// Whether the argument before the first key is the number of keys, as in `ZUNION`.
+    private(set) var isCounted = false
+    let access: KeyAccess
+    let conditional: ConditionalAccess?
+    /// Redis' remark in `COMMAND INFO`.
+    let notes: String?
+
+    init(
+        from first: Int, last: Int, step: Int, _ access: KeyAccess, notes: String? = nil,
+        conditional: ConditionalAccess? = nil
+    ) {
+        self.first = first
+        self.last = last
+        self.step = step
+        self.access = access
+        self.notes = notes
+        self.conditional = conditional
+    }
+
+    /// As many keys as the argument at `index` says, directly after it.
+    init(countAt index: Int, _ access: KeyAccess) {
+        self.init(from: index + 1, last: -1, step: 1, access)
+        isCounted = true
+    }
+
+    /// The indices of the keys of the command whose name is the argument at `start`.
+    func indices(in arguments: some RequestArguments, at start: Int = 0) -> StrideTo<Int> {
+        let from = start + first
+        let count = arguments.argumentCount
+        var end = last >= 0 ? min(count, from + last + 1) : count + last + 1
+        if isCounted, from < count {
+            end = from + Int(max(0, min(arguments.integer(from - 1) ?? 0, Int64(count - from))))
+        }
+        return stride(from: from, to: end, by: step)
+    }
+
+    /// What that command does to the keys, given its options.
+    func access(in arguments: some RequestArguments, at start: Int) -> KeyAccess {
+        guard let conditional else { return access }
+        let hasOption = (start..<arguments.argumentCount).dropFirst(conditional.from).contains {
+            conditional.options.contains(arguments.keyword($0))
+        }
+        return hasOption ? conditional.present : conditional.absent
+    }
+}
