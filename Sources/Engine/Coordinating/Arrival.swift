@@ -22,23 +22,6 @@ extension Request.Origin {
     func hasSource(of other: Request.Origin) -> Bool { source == other.source }
 }
 
-extension Operation {
-    /// Whether the answer, or what is written, depends on what other replicas hold. A write that
-    /// names its causal context does not: it covers what the context says, wherever it is.
-    var readsReplicas: Bool {
-        switch self {
-        case .dynamoPut, .dynamoDelete: false
-        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
-            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
-            .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
-            .objectFrequency, .memoryUsage, .dump, .restore, .dynamoGet, .readEntry,
-            .dynamoExport, .dynamoImport, .deleteUnchanged, .version, .transaction:
-            kind != .blindWrite
-        }
-    }
-}
-
 extension Scope {
     /// Whether the command depends on more than the copy of its coordinator. One that stands in
     /// always looks for what it may not know.

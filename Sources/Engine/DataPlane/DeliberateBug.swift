@@ -283,19 +283,14 @@ extension DeliberateBug {
 
     /// Whether the command does without the replicas that it depends on.
     func passesOver(_ operation: Operation) -> Bool {
-        switch operation {
-        case .get: self == .getAsksNobody
-        case .delete, .getDel: self == .deleteAsksNobody
-        case .set, .setIfAbsent, .getSet: self == .conditionAsksNobody
-        case .expire, .persist, .getEx: self == .deadlineAsksNobody
-        case .append, .setRange, .setBit, .bitField: self == .changeAsksNobody
-        case .setExpiring, .size, .getRange, .increment, .incrementDecimal, .getBit, .bitCount,
-            .bitPosition, .exists, .type, .touch, .timeToLive, .expireTime, .objectEncoding,
-            .objectRefcount, .objectIdleTime, .objectFrequency, .memoryUsage, .dump, .restore,
-            .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .readEntry,
-            .deleteUnchanged, .version,
-            .transaction:
-            false
+        switch operation.name {
+        case "get": self == .getAsksNobody
+        case "del", "unlink", "getdel": self == .deleteAsksNobody
+        case "set", "setnx", "getset": self == .conditionAsksNobody
+        case "expire", "pexpire", "expireat", "pexpireat", "persist", "getex":
+            self == .deadlineAsksNobody
+        case "append", "setrange", "setbit", "bitfield", "bitfield_ro": self == .changeAsksNobody
+        default: false
         }
     }
 

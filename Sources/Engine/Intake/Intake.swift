@@ -288,7 +288,9 @@ struct Intake: Sendable {
     /// Starts a transaction that this node carries out: it holds the keys, or was handed it, or
     /// there is nobody to hand it to. False for others.
     private mutating func start(_ request: Request, _ scope: inout Scope) -> Bool {
-        guard case .transaction(let commands) = request.operation else { return false }
+        guard case .transaction(let commands) = request.operation.engineOperation else {
+            return false
+        }
         let replicas = scope.routing.replicas(of: request.key)
         guard !replicas.hasGap else {
             leaveToOthers(request, replicas, &scope)

@@ -56,7 +56,7 @@ extension ObjectCache.Slot {
         _ request: Request, as shown: ReadObject? = nil, _ scope: inout Scope
     ) -> Evaluation {
         let evaluation: Evaluation
-        switch request.operation {
+        switch request.operation.engineOperation {
         case .dynamoGet:
             let object = shown?.object ?? object
             let token = ContextToken.encode(object.sighting, of: request.key.bytes)
@@ -67,16 +67,12 @@ extension ObjectCache.Slot {
             let isLive = object.isLive(nowMs: scope.now.wallMs)
             return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(as: shown, &scope))
-        case .objectIdleTime: return .reply(idleTime(scope.now))
+        case .idleTime: return .reply(idleTime(scope.now))
         case .dynamoPut(let context, let value):
             evaluation = put(value, context, request, &scope)
         case .dynamoDelete(let context): evaluation = put(nil, context, request, &scope)
-        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
-            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
-            .persist, .delete, .objectEncoding, .objectRefcount, .objectFrequency, .memoryUsage,
-            .dump, .restore, .dynamoImport, .readEntry, .deleteUnchanged, .transaction:
-            if request.operation.isUse {
+        case nil, .dynamoImport, .transaction:
+            if request.operation.countsAsAccess {
                 usedSeconds = UInt32(truncatingIfNeeded: scope.now.wallMs / 1000 + 1)
             }
             let current: StringView?
@@ -85,9 +81,10 @@ extension ObjectCache.Slot {
             } else {
                 current = object.visible(nowMs: scope.now.wallMs)
             }
-            let outcome = request.operation.evaluate(
-                current: current, nowMs: evaluationMs(request.operation, as: shown, scope.now),
+            let input = EvaluationInput(
+                string: current, nowMs: evaluationMs(request.operation, as: shown, scope.now),
                 valueSizeMax: scope.settings.valueSizeMax)
+            let outcome = request.operation.evaluate(input)
             guard let mutation = outcome.mutation else {
                 return .reply(outcome.reply, isFound: current != nil)
             }
@@ -105,7 +102,7 @@ extension ObjectCache.Slot {
     private func evaluationMs(
         _ operation: Operation, as shown: ReadObject?, _ now: Now
     ) -> UInt64 {
-        guard case .timeToLive = operation else { return now.wallMs }
+        guard operation.readsTimeToLive else { return now.wallMs }
         let stamp = shown?.object.latestStamp ?? object.latestStamp
         let isClocks = stamp.wallMs <= now.wallMs + Self.clockDifferenceMsMax
         return isClocks ? max(now.wallMs, stamp.wallMs) : now.wallMs

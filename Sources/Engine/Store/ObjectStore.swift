@@ -52,7 +52,7 @@ struct ObjectStore: Sendable {
     mutating func evaluate(
         _ request: Request, slot: Int, as shown: ReadObject? = nil, _ scope: inout Scope
     ) -> Evaluation {
-        if case .dynamoImport(let record) = request.operation {
+        if case .dynamoImport(let record) = request.operation.engineOperation {
             return evaluate(importing: record, slot: slot, as: shown, &scope)
         }
         return cache.look(slot) { slot in
