@@ -4,11 +4,7 @@ public import MartletCommands
 public enum CommandCategory {
     /// All of Redis' categories, in its order, so that rules written for Redis are accepted. Those
     /// of data types that Martlet lacks are empty.
-    public static let names = [
-        "keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap",
-        "hyperloglog", "geo", "stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous",
-        "connection", "transaction", "scripting",
-    ]
+    public static let names = CommandCategories.names.map { String($0.dropFirst()) }
 
     private static let members: [[CommandID]] = names.map { name in
         CommandTable.flat.filter { $0.categories.isNamed("@" + name) }.map(\.id)

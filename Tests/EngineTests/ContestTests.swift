@@ -106,7 +106,7 @@ import Testing
     private func overwritten() throws -> (Replica, UInt64) {
         var replica = try Replica()
         replica.openLinks()
-        replica.request("k", .set([1], .plain), w: 2, timeoutMs: 1000)
+        replica.request("k", .set([1]), w: 2, timeoutMs: 1000)
         replica.load()
         replica.commit()
         return (replica, try #require(replica.plane.intake.coordinator.writes.flights.ids.first))

@@ -52,7 +52,7 @@ import Testing
 
     @Test func `a write on a healed record continues no actor that the record had`() throws {
         var replica = try makeReplica()
-        replica.request("k", .set([9], .plain), w: 1, timeoutMs: 1000)
+        replica.request("k", .set([9]), w: 1, timeoutMs: 1000)
         replica.failLoad()
         let id = try #require(replica.checks.last)
         // The fourth write was known here alone.
@@ -84,7 +84,7 @@ import Testing
         var replica = try makeReplica()
         replica.request("k", r: 1, timeoutMs: 1000)
         replica.request("k", r: 2, timeoutMs: 1000)
-        replica.request("k", .set([9], .plain), w: 2, timeoutMs: 1000)
+        replica.request("k", .set([9]), w: 2, timeoutMs: 1000)
         replica.failLoad()
         let id = try #require(replica.checks.last)
         replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 2)

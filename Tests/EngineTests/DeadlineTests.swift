@@ -83,7 +83,7 @@ import Testing
 
     @Test func `a write that has to read first gets no second time-out`() throws {
         var replica = try makeReplica()
-        replica.request("k", .increment(1), client: 2, r: 2, w: 2, timeoutMs: 1000)
+        replica.request("k", .init("INCR"), client: 2, r: 2, w: 2, timeoutMs: 1000)
         replica.wait(ms: 900)
         replica.agree(2)
         replica.agree(3)
@@ -97,7 +97,7 @@ import Testing
     @Test func `a write behind a read of its own client goes on when that has timed out`() throws {
         var replica = try makeReplica()
         replica.request("k", client: 2, r: 3, timeoutMs: 100)
-        let write = MartletCommands.Operation.set(Array("v".utf8), SetOptions())
+        let write = MartletCommands.Operation.set(Array("v".utf8))
         replica.request("k", write, client: 2, timeoutMs: 100)
         replica.request("k", client: 3, r: 3, timeoutMs: Self.hourMs)
         #expect(replica.stored == 0)
@@ -111,8 +111,8 @@ import Testing
 
     @Test func `nothing outlives its patience, in whatever order things come`() throws {
         var replica = try makeReplica()
-        let write = MartletCommands.Operation.set(Array("v".utf8), SetOptions())
-        let operations = [.get, .increment(1), write, .delete]
+        let write = MartletCommands.Operation.set(Array("v".utf8))
+        let operations = [.get, .init("INCR"), write, .init("DEL")]
         for client in 0..<400 as Range<UInt64> {
             let operation = operations[Int(client / 3 % 4)]
             let timeoutMs = [50, 1000, 10_000][Int(client * 7 % 3)] as UInt32

@@ -23,7 +23,7 @@ import Testing
         replica.openLinks()
         for client in 0..<UInt64(Self.count) {
             replica.request(
-                "k\(client)", .set([1], .plain), client: client, w: 2, timeoutMs: 1000)
+                "k\(client)", .set([1]), client: client, w: 2, timeoutMs: 1000)
             replica.load()
         }
         replica.commit()

@@ -22,7 +22,7 @@ import Testing
     }
 
     private func write(_ value: UInt8, _ replica: inout Replica) {
-        replica.request("k", .set([value], .plain), client: 2, r: 2, w: 2, timeoutMs: 1000)
+        replica.request("k", .set([value]), client: 2, r: 2, w: 2, timeoutMs: 1000)
     }
 
     @Test func `SET and GET in turn, in one pipeline, ask nobody`() throws {

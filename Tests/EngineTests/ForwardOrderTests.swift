@@ -204,7 +204,7 @@ import Testing
                 let partition = table.partitioning.partition(of: position)
                 return table.place(of: NodeNumber(rawValue: 1), in: partition) == nil
             })
-        let operations: [MartletCommands.Operation] = [.get, .size, .set([1], .plain), .exists]
+        let operations: [MartletCommands.Operation] = [.get, .init("STRLEN"), .set([1]), .exists]
         for operation in operations {
             replica.apply(
                 .requested(

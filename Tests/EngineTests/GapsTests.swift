@@ -66,7 +66,7 @@ import Testing
         var (replica, _) = try makeReplica()
         let record: [UInt8] = try {
             var other = try Replica()
-            other.request("k", .set([9], .plain), w: 1, timeoutMs: 1000)
+            other.request("k", .set([9]), w: 1, timeoutMs: 1000)
             other.load()
             other.commit()
             return try #require(other.records.last)

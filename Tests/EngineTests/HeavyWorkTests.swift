@@ -18,7 +18,7 @@ import Testing
         var replica = try Replica(heavyWork: bounds)
         replica.openLinks()
         let value = [UInt8](repeating: 1, count: Self.size)
-        replica.request("large", .set(value, .plain), client: 9, timeoutMs: 1000)
+        replica.request("large", .set(value), client: 9, timeoutMs: 1000)
         replica.load()
         replica.commit()
         replica.pass(ms: 1)
@@ -36,7 +36,7 @@ import Testing
         #expect(replica.plane.nextWakeNs <= replica.nowNs + 1_000_000)
         #expect(replica.plane.inFlightCount == 200 - Self.perPass)
         // Whoever wants little has it at once, on that key, too.
-        replica.request("large", .size, client: 2, timeoutMs: 1000)
+        replica.request("large", Operation("STRLEN"), client: 2, timeoutMs: 1000)
         #expect(replica.repliesByClient[2] == [.integer(Int64(Self.size))])
         var answered = Self.perPass
         while answered < 200 {
@@ -85,8 +85,8 @@ import Testing
     @Test func `a client's commands on one key keep their order`() throws {
         var replica = try replica()
         for _ in 0..<100 { replica.request("large", .get, timeoutMs: 1000) }
-        replica.request("large", .setBit(offset: 0, true), timeoutMs: 1000)
-        replica.request("large", .getBit(offset: 0), timeoutMs: 1000)
+        replica.request("large", Operation("SETBIT", "0", "1"), timeoutMs: 1000)
+        replica.request("large", Operation("GETBIT", "0"), timeoutMs: 1000)
         #expect(answers(replica, to: 1) == Self.perPass)
         for _ in 0..<5 {
             replica.pass(ms: 1)
@@ -159,7 +159,8 @@ import Testing
             replica.apply(.ticked)
         }
         #expect(answers(replica, to: 1) == 3)
-        replica.request("k", .getRange(start: offset, end: offset), client: 2, timeoutMs: 5000)
+        replica.request(
+            "k", Operation("GETRANGE", "\(offset)", "\(offset)"), client: 2, timeoutMs: 5000)
         #expect(replica.repliesByClient[2] == [.bulk([3])])
     }
 
@@ -220,8 +221,8 @@ import Testing
         replica.request("new", .setRange(offset: end, [1]), client: 2, timeoutMs: 1000)
         // This pass has done its part, so all others wait for another.
         for _ in 0..<Self.perPass { replica.request("large", .get, client: 3, timeoutMs: 1000) }
-        replica.request("new", .size, client: 2, timeoutMs: 1000)
-        replica.request("small", .size, client: 4, timeoutMs: 1000)
+        replica.request("new", Operation("STRLEN"), client: 2, timeoutMs: 1000)
+        replica.request("small", Operation("STRLEN"), client: 4, timeoutMs: 1000)
         replica.pass(ms: 10)
         replica.apply(.ticked)
         replica.load()
@@ -242,5 +243,11 @@ import Testing
         replica.apply(.suspended("the node has left"))
         #expect(answers(replica, to: 1) == 100)
         #expect(replica.plane.inFlightCount == 0)
+    }
+}
+
+extension Operation {
+    fileprivate static func setRange(offset: Int64, _ value: [UInt8]) -> Operation {
+        Operation("SETRANGE", arguments: [Array("\(offset)".utf8), value])
     }
 }

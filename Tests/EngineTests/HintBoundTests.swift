@@ -54,7 +54,7 @@ import Testing
     @Test func `a hint is not lost when the disk has no room for its question`() throws {
         var replica = try makeReplica()
         // Both of the others are away: this node keeps for them what it writes.
-        replica.request("k", .append(Array("v".utf8)), timeoutMs: 1000)
+        replica.request("k", .init("APPEND", "v"), timeoutMs: 1000)
         replica.load()
         let asked = replica.hintLoads
         #expect(asked.count == 1)

@@ -35,7 +35,7 @@ import Testing
 
     @Test func `a command that waits for the disk begins anew`() throws {
         var replica = try Replica()
-        replica.request("k", .set([7], .plain), timeoutMs: 1000)
+        replica.request("k", .set([7]), timeoutMs: 1000)
         try flush(&replica)
         #expect(replica.replies == [])
         #expect(replica.loads.count == 2)
@@ -51,24 +51,24 @@ import Testing
     /// What it had written may have been read before the flush.
     @Test func `a write that begins anew and is refused may have been made`() throws {
         var replica = try Replica()
-        replica.request("k", .set([1], .plain), w: 1, timeoutMs: 1000)
+        replica.request("k", .set([1]), w: 1, timeoutMs: 1000)
         replica.load()
         try flush(&replica)
         replica.apply(.spaceChanged(isLow: true))
         replica.load()
         #expect(replica.replies == [ClientError.abandoned])
         // The next one has written nothing.
-        replica.request("k", .set([1], .plain), w: 1, timeoutMs: 1000)
+        replica.request("k", .set([1]), w: 1, timeoutMs: 1000)
         #expect(replica.replies.last == ClientError.diskFull)
     }
 
     @Test func `a write is not repeated behind a later one that was acknowledged`() throws {
         var replica = try Replica()
         replica.openLinks()
-        replica.request("k", .set([1], .plain), w: 2, timeoutMs: 1000)
+        replica.request("k", .set([1]), w: 2, timeoutMs: 1000)
         replica.load()
         let first = replica.plane.intake.coordinator.writes.flights.ids
-        replica.request("k", .set([2], .plain), w: 2, timeoutMs: 1000)
+        replica.request("k", .set([2]), w: 2, timeoutMs: 1000)
         replica.commit()
         let ids = replica.plane.intake.coordinator.writes.flights.ids
         let second = try #require(ids.first { !first.contains($0) })
@@ -80,9 +80,11 @@ import Testing
 
     @Test func `writes begin anew, in their order`() throws {
         var replica = try Replica()
-        replica.request("k", .set([1], .plain), w: 1, timeoutMs: 1000)
+        replica.request("k", .set([1]), w: 1, timeoutMs: 1000)
         replica.load()
-        for value in UInt8(2)...9 { replica.request("k", .append([value]), w: 1, timeoutMs: 1000) }
+        for value in UInt8(2)...9 {
+            replica.request("k", .init("APPEND", arguments: [[value]]), w: 1, timeoutMs: 1000)
+        }
         #expect(replica.replies == [])
         try flush(&replica)
         replica.load()

@@ -49,7 +49,7 @@ import Testing
         let earlier = Actor(node: node, epochMs: 1 << 30)
         // The second key is not told from those of this run by its epoch alone any more.
         for key in ["one", "other"] {
-            replica.request(key, .set([8], .plain), timeoutMs: 1000)
+            replica.request(key, .set([8]), timeoutMs: 1000)
             replica.load(record(earlier))
             let written = try Object(decoding: try #require(replica.records.last))
             #expect(written.context.highestCounter(of: earlier) == 1)
@@ -67,7 +67,7 @@ import Testing
         object.write(
             [7], seen: Sighting(), dot: Dot(actor: Actor(node: node, epochMs: 1 << 30), counter: 1),
             stamp: Timestamp(wallMs: 1))
-        replica.request("one", .set([8], .plain), timeoutMs: 1000)
+        replica.request("one", .set([8]), timeoutMs: 1000)
         replica.load(object.encoded())
         let written = try Object(decoding: try #require(replica.records.last))
         #expect(written.context.newestEpochMs(of: node) == horizonMs)

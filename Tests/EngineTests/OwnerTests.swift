@@ -108,7 +108,7 @@ import Testing
     {
         var writes = WriteCoordinator()
         let write = writes.replicate(
-            record, .ok, arrival(.set([7], .plain), on: key), scope.routing.replicas(of: key),
+            record, .ok, arrival(.set([7]), on: key), scope.routing.replicas(of: key),
             PlaceSet(), slot: 0, isOverwrite: false, &scope)
         #expect(sent.map(\.to) == peers)
         writes.settle(try #require(write).id, peers[0], isDurable: true, &scope)

@@ -171,7 +171,7 @@ import Testing
             (0..<5000).lazy.map { "k\($0)" }.first {
                 table.partitioning.partition(of: ObjectKey(Array($0.utf8)).position) == partition
             })
-        replica.request(key, .set([1], .plain), w: 2, timeoutMs: 1000)
+        replica.request(key, .set([1]), w: 2, timeoutMs: 1000)
         replica.load()
         replica.commit()
         #expect(replica.replies == [])

@@ -37,7 +37,7 @@ import Testing
 
     private func makeReplica() throws -> Replica { try Replica(options: Self.options) }
 
-    private static let write = MartletCommands.Operation.set([7], .plain)
+    private static let write = MartletCommands.Operation.set([7])
 
     @Test func `its own hint counts when it is written, not before`() throws {
         var replica = try makeReplica()

@@ -43,7 +43,7 @@ import Testing
     /// The node ended between writing down that there was a flush and dropping what it covers.
     @Test func `what is left of before a flush is not shown`() throws {
         var replica = try Replica()
-        replica.request("k", .set([7], .plain), client: 1, timeoutMs: 1000)
+        replica.request("k", .set([7]), client: 1, timeoutMs: 1000)
         replica.load()
         replica.commit()
         let record = try #require(replica.records.last)

@@ -171,7 +171,7 @@ private final class Victim {
     /// A client writes and reads at this node alone.
     func roundTrip() -> Reply? {
         let key = ObjectKey(Array("round trip".utf8))
-        request(.set(Array("goes on".utf8), SetOptions()), key: key, r: 1, w: 1)
+        request(.set(Array("goes on".utf8)), key: key, r: 1, w: 1)
         commit()
         request(.get, key: key, r: 1, w: 1)
         return lastReply

@@ -66,7 +66,7 @@ extension Slowlog {
         switch words {
         case .none: nil
         case .request(let request):
-            cut(asSent(request.arguments, command)).map(shown)
+            cut(request.arguments).map(shown)
         case .list(let list):
             // They may have a password.
             if command == .auth || command == .hello {
@@ -79,21 +79,6 @@ extension Slowlog {
                 cut(list).map(shown)
             }
         }
-    }
-
-    /// Some commands are carried out as others that do the same.
-    private static func asSent(_ words: [[UInt8]], _ command: CommandID?) -> [[UInt8]] {
-        guard let command else { return words }
-        var words = words
-        if command == .incr || command == .decr {
-            words.removeLast()
-        } else if command == .decrBy {
-            if words[2].first == UInt8(ascii: "-") { words[2].removeFirst() }
-        } else if command != .unlink, command != .substr {
-            return words
-        }
-        words[0] = Array(CommandTable.spec(command).name.uppercased().utf8)
-        return words
     }
 
     private static func cut(_ words: [[UInt8]]) -> [[UInt8]] {

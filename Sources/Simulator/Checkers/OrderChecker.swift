@@ -113,8 +113,9 @@ final class OrderChecker: Checker {
             return nil
         }
         let nowMs = scene.cluster.now(operation.node).wallMs
-        let outcome = request.operation.evaluate(
-            current: current, nowMs: nowMs, valueSizeMax: scene.cluster.options.valueSizeMax)
+        let input = EvaluationInput(
+            string: current, nowMs: nowMs, valueSizeMax: scene.cluster.options.valueSizeMax)
+        let outcome = request.operation.evaluate(input)
         guard let mutation = outcome.mutation else { return (outcome.reply, current) }
         return (outcome.reply, Self.apply(mutation, to: current))
     }

@@ -81,12 +81,11 @@ extension Format {
         let words = bytes.split(separator: 0, omittingEmptySubsequences: false).map { Array($0) }
         _ = KeyRequest.key(ofForwarded: words)
         guard case .key(let request) = Invocation.interpret(arguments: words) else { return nil }
-        switch request.operation {
-        case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport: break
-        default:
+        if request.operation.engineOperation == nil {
             for view in Samples.views {
                 // An APPEND or a SETRANGE may ask for much.
-                _ = request.operation.evaluate(current: view, nowMs: 10, valueSizeMax: 1 << 12)
+                _ = request.operation.evaluate(
+                    EvaluationInput(string: view, nowMs: 10, valueSizeMax: 1 << 12))
             }
         }
         return Array(request.arguments.joined(separator: [0]))

@@ -37,15 +37,6 @@ enum SessionCommands {
         handler(session, arguments)
     }
 
-    /// Commands run side by side, but some are not to be overtaken by those after them, nor to
-    /// overtake those before: what they change or see is not one key's. That is who the client is
-    /// and how it is answered; and the keys as a whole, where a write counts once it is committed.
-    static func runsAlone(_ id: CommandID) -> Bool { alone.contains(id) }
-
-    private static let alone: Set<CommandID> = [
-        .auth, .hello, .reset, .clientReply, .shutdown, .aclSetUser, .aclDeleteUser, .monitor,
-        .flushAll, .flushDB, .dbSize, .keys, .scan, .randomKey, .dynamoGlobal,
-        .clusterCountKeysInSlot, .clusterGetKeysInSlot, .info, .clientList,
-        .exec, .watch, .wait,
-    ]
+    /// Whether the command must wait for the connection's earlier commands, and later ones for it.
+    static func runsAlone(_ id: CommandID) -> Bool { CommandTable.spec(id).runsAlone }
 }
