@@ -1,7 +1,8 @@
 import MartletAccessControl
-import MartletCommands
 import MartletRESP
 import Testing
+
+@testable import MartletCommands
 
 @Suite struct PermissionTests {
     /// A request for the command in which every argument is `argument`.
