@@ -138,7 +138,7 @@ import Testing
             return
         }
         #expect(Set(requests.map(\.key)) == [[97], [98]])
-        #expect(requests.contains(key("a", .set([51], .plain))))
+        #expect(requests.contains(key("a", .set([51]))))
     }
 
     @Test func `a comparison is bounded in memory and time`() throws {
