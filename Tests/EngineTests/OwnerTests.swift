@@ -102,7 +102,7 @@ import Testing
         let handle = try load()
         context.batches.noteStore()
         let write = writes.replicate(
-            record, .ok, arrival(.set([7], .plain), on: key), context.routing.replicas(of: key),
+            record, .ok, arrival(.set([7]), on: key), context.routing.replicas(of: key),
             PlaceSet(), handle: handle, isOverwrite: false, &shared, &context)
         #expect(sent.map(\.to) == peers)
         writes.settle(try #require(write).id, peers[0], isDurable: true, &shared, &context)

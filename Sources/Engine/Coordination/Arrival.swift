@@ -24,23 +24,6 @@ extension Request.Origin {
     func hasSource(of other: Request.Origin) -> Bool { source == other.source }
 }
 
-extension Operation {
-    /// Whether the answer, or what is written, depends on what other replicas hold. A write that
-    /// names its causal context does not: it covers what the context says, wherever it is.
-    var readsReplicas: Bool {
-        switch self {
-        case .dynamoPut, .dynamoDelete: false
-        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
-            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
-            .persist, .delete, .objectEncoding, .objectRefcount, .objectIdleTime,
-            .objectFrequency, .memoryUsage, .dump, .restore, .dynamoGet, .readEntry,
-            .dynamoExport, .dynamoImport, .deleteUnchanged, .version, .transaction:
-            kind != .blindWrite
-        }
-    }
-}
-
 extension Arrival {
     /// Whether this is a write of the source that `later` comes from, too.
     func isWrite(before later: Request) -> Bool {
@@ -103,19 +86,15 @@ extension Request {
 extension Operation {
     @inline(__always)
     fileprivate var skipsReadByInjectedBug: Bool {
-        if injected(.getAsksNobody), case .get = self { return true }
-        if injected(.deleteAsksNobody), case .delete = self { return true }
-        if injected(.deleteAsksNobody), case .getDel = self { return true }
-        if injected(.conditionAsksNobody), case .set = self { return true }
-        if injected(.conditionAsksNobody), case .setIfAbsent = self { return true }
-        if injected(.conditionAsksNobody), case .getSet = self { return true }
-        if injected(.deadlineAsksNobody), case .expire = self { return true }
-        if injected(.deadlineAsksNobody), case .persist = self { return true }
-        if injected(.deadlineAsksNobody), case .getEx = self { return true }
-        if injected(.changeAsksNobody), case .append = self { return true }
-        if injected(.changeAsksNobody), case .setRange = self { return true }
-        if injected(.changeAsksNobody), case .setBit = self { return true }
-        if injected(.changeAsksNobody), case .bitField = self { return true }
+        if injected(.getAsksNobody) { return name == "get" }
+        if injected(.deleteAsksNobody) { return ["del", "unlink", "getdel"].contains(name) }
+        if injected(.conditionAsksNobody) { return ["set", "setnx", "getset"].contains(name) }
+        if injected(.deadlineAsksNobody) {
+            return ["expire", "pexpire", "expireat", "pexpireat", "persist", "getex"].contains(name)
+        }
+        if injected(.changeAsksNobody) {
+            return ["append", "setrange", "setbit", "bitfield", "bitfield_ro"].contains(name)
+        }
         return false
     }
 }

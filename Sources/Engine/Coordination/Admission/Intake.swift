@@ -316,7 +316,9 @@ struct Intake: Sendable {
     private mutating func start(
         _ request: Request, _ shared: inout CoordinationContext, _ context: inout ShardContext
     ) -> Bool {
-        guard case .transaction(let commands) = request.operation else { return false }
+        guard case .transaction(let commands) = request.operation.engineOperation else {
+            return false
+        }
         let replicas = context.routing.replicas(of: request.key)
         guard !replicas.isUnverified else {
             leaveToOthers(request, replicas, &shared, &context)

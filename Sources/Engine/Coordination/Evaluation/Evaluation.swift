@@ -22,7 +22,7 @@ enum Evaluator {
         _ request: Request, handle: CacheHandle, as shown: ObjectSnapshot? = nil,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Evaluation {
-        if case .dynamoImport(let record) = request.operation {
+        if case .dynamoImport(let record) = request.operation.engineOperation {
             return evaluate(importing: record, handle: handle, as: shown, &store, &context)
         }
         return store.withEntry(handle) { entry in
@@ -41,7 +41,7 @@ enum Evaluator {
         _ context: inout ShardContext
     ) -> Evaluation {
         let evaluation: Evaluation
-        switch request.operation {
+        switch request.operation.engineOperation {
         case .dynamoGet:
             let object = shown?.object ?? cached.object
             let token = ContextToken.encode(object.sighting, of: request.key.bytes)
@@ -52,16 +52,12 @@ enum Evaluator {
             let isLive = object.isLive(nowMs: context.now.wallMs)
             return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(&cached, as: shown, &context))
-        case .objectIdleTime: return .reply(idleTime(&cached, context.now))
+        case .idleTime: return .reply(idleTime(&cached, context.now))
         case .dynamoPut(let token, let value):
             evaluation = put(value, token, &cached, request, &context)
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
-        case .get, .set, .setExpiring, .setIfAbsent, .getSet, .getEx, .getDel, .append, .size,
-            .getRange, .setRange, .increment, .incrementDecimal, .getBit, .setBit, .bitCount,
-            .bitPosition, .bitField, .exists, .type, .touch, .expire, .timeToLive, .expireTime,
-            .persist, .delete, .objectEncoding, .objectRefcount, .objectFrequency, .memoryUsage,
-            .dump, .restore, .dynamoImport, .readEntry, .deleteUnchanged, .transaction:
-            if request.operation.isUse {
+        case nil, .dynamoImport, .transaction:
+            if request.operation.countsAsAccess {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
             }
             let current: StringView?
@@ -70,10 +66,11 @@ enum Evaluator {
             } else {
                 current = cached.object.visible(nowMs: context.now.wallMs)
             }
-            let outcome = request.operation.evaluate(
-                current: current,
+            let input = EvaluationInput(
+                string: current,
                 nowMs: evaluationMs(request.operation, &cached, as: shown, context.now),
                 valueSizeMax: context.settings.valueSizeMax)
+            let outcome = request.operation.evaluate(input)
             guard let mutation = outcome.mutation else {
                 return .reply(outcome.reply, isFound: current != nil)
             }
@@ -91,7 +88,7 @@ enum Evaluator {
     private static func evaluationMs(
         _ operation: Operation, _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ now: Now
     ) -> UInt64 {
-        guard case .timeToLive = operation else { return now.wallMs }
+        guard operation.readsTimeToLive else { return now.wallMs }
         let stamp = shown?.object.latestStamp ?? cached.object.latestStamp
         let isClocks = stamp.wallMs <= now.wallMs + Self.clockDifferenceMsMax
         return isClocks ? max(now.wallMs, stamp.wallMs) : now.wallMs
