@@ -195,7 +195,9 @@ struct Disk {
     }
 
     var stampsUsedMs: UInt64 {
-        let found = scan(.meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd, .unlimited)
+        let found = scan(
+            .meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd,
+            .unlimited)
         return TimestampHighWaterMark.latestMs(in: found.records.map(\.value))
     }
 

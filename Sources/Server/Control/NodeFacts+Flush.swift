@@ -50,7 +50,8 @@ extension NodeFacts {
 
     /// No timestamp that earlier runs have stored is later, in ms since 1970.
     func stampsUsedMs() throws(StorageError) -> UInt64 {
-        let found = try records(in: .meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd)
+        let found = try records(
+            in: .meta, from: TimestampHighWaterMark.keysStart, to: TimestampHighWaterMark.keysEnd)
         return TimestampHighWaterMark.latestMs(in: found.map(\.value))
     }
 

@@ -183,7 +183,9 @@ final class PeerLives: Sendable {
     /// run from now on if that shows a rollback; nil if the directory accounts for that run.
     func forgot(_ life: UInt64, by id: UniqueID, wallMs: UInt64) -> UInt64? {
         state.withLock { state in
-            guard life != state.life, Incarnation.isPlausible(life, wallMs: wallMs) else { return nil }
+            guard life != state.life, Incarnation.isPlausible(life, wallMs: wallMs) else {
+                return nil
+            }
             state.peers[id, default: Peer()].ownLife = life
             guard !state.pastLives.contains(life) else { return nil }
             state.pastLives = state.pastLives.suffix(Self.pastLivesMax - 1) + [life]

@@ -126,7 +126,8 @@ struct Plan {
     private mutating func drawMoves(_ seed: UInt64, _ needs: Mistake.Needs) {
         var apart = SeededRandom(seed: seed &* 3)
         let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
-        options.bounds.streamBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
+        options.bounds.streamBytes =
+            needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
         guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
         let least = apart.oneIn(2) ? 2 : 1
         keyspaces.allowReplicas(
