@@ -224,7 +224,7 @@ let package = Package(
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
-        tests("ObjectsTests", ["Causality", "Essentials", "Objects"]),
+        tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),
         tests(
             "CommandsTests",
             [

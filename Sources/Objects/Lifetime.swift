@@ -11,6 +11,7 @@ public enum Lifetime: Sendable, Equatable {
 
 extension Object {
     public var lifetime: Lifetime {
+        if collections != nil { return hasValue ? endMs.map { .until($0) } ?? .unlimited : .over }
         // Nearly all have one entry, and each write asks.
         if entries.count == 1 {
             guard entries[0].content.isLive else { return .over }

@@ -31,12 +31,19 @@ public enum Mutation: Sendable, Equatable {
     case setDeadline(DeadlineChange)
     /// Drops the values and keeps the context.
     case delete
+    /// Writes elements of a collection. The TTL stays.
+    indirect case edit(Edits)
+    /// Replaces all that the coordinator knows of the key; an empty collection deletes it.
+    ///
+    /// A collection gets no second round (`Overwrite`), in which two of them could remove each
+    /// other. So the command must read a quorum first.
+    indirect case replace(Value, deadlineMs: UInt64?)
 
-    /// Whether it replaces the whole value.
+    /// Whether it replaces the whole value, including what only other replicas hold.
     public var isOverwrite: Bool {
         switch self {
-        case .assign, .delete: true
-        case .increment, .incrementDecimal, .setDeadline: false
+        case .assign, .delete, .replace(.string, _): true
+        case .increment, .incrementDecimal, .setDeadline, .edit, .replace: false
         }
     }
 }

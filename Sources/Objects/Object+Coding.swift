@@ -5,8 +5,9 @@ internal import MartletHashing
 // The head record of a key. On disk and on the wire, the same bytes in both. Never reorder or
 // reuse.
 //
-//     u8       format version, 1 to 4
-//     u8       type: 1 string; the highest bit is set when an entry has a deadline (kind 1)
+//     u8       format version, 1 to 5
+//     u8       type: 1 string, 2 with collections (version 5); the highest bit is set when an entry
+//              has a deadline (kind 1) or a hash field has a TTL entry
 //     …        causal context (CausalContext+Coding)
 //     varint   number of entries
 //       u64    actor of the dot (little endian)     } per entry, ascending by dot
@@ -18,6 +19,7 @@ internal import MartletHashing
 //       varint deadline in ms since 1970            } deadline kind 1 only
 //       …      content                              }
 //     …        marks of counters (CounterMark+Coding), from version 2 on
+//     …        collections (Collections+Coding), in type 2
 //     u32      the low half of XXH3-64 of all bytes before (little endian)
 //
 // Content kinds: 0 none, 1 register (varint length, bytes), 2 share of whole numbers (varint start,
@@ -33,16 +35,18 @@ internal import MartletHashing
 // each is read as a run that starts at its dot. Version 3 came with registers that say that they
 // were written with a context, version 4 with lifts. A record is written as the oldest version that
 // can say all of it, so that versions can live side by side while nothing new is written. A reader
-// refuses versions above its own.
+// refuses versions above its own. Version 5 is only for keys that have held a collection.
 
 extension Object {
     /// The newest version that is written and read.
-    public static let formatVersion: UInt8 = 4
+    public static let formatVersion: UInt8 = 5
+    private static let formatVersionWithoutCollections: UInt8 = 4
     private static let formatVersionWithoutLifts: UInt8 = 3
     private static let formatVersionWithoutCausal: UInt8 = 2
     private static let formatVersionWithoutCounters: UInt8 = 1
 
     private static let stringType: UInt8 = 1
+    private static let collectionType: UInt8 = 2
     private static let deadlineFlag: UInt8 = 0x80
     private static let checksumSize = 4
     /// What expired shares add to their content kind.
@@ -56,11 +60,13 @@ extension Object {
         bytes.reserveCapacity(40 + 32 * entries.count + 12 * context.actorCount + payloadSize)
         let version = formatVersion
         bytes.append(version)
-        bytes.append(Self.stringType | (deadlineMsAny ? Self.deadlineFlag : 0))
+        let type = collections == nil ? Self.stringType : Self.collectionType
+        bytes.append(type | (deadlineMsAny ? Self.deadlineFlag : 0))
         context.encode(into: &bytes)
         bytes.appendVarint(UInt64(entries.count))
         entries.forEach { Self.encode($0, into: &bytes) }
         if version > Self.formatVersionWithoutCounters { covered.encode(into: &bytes) }
+        collections?.encode(into: &bytes)
         bytes.appendLittleEndian(UInt32(truncatingIfNeeded: xxh3(bytes)))
         return bytes
     }
@@ -82,7 +88,9 @@ extension Object {
         let version = try reader.readByte()
         guard 1...Self.formatVersion ~= version else { throw .unknownVersion(version) }
         let type = try reader.readByte()
-        guard type & ~Self.deadlineFlag == Self.stringType else { throw .invalid("object type") }
+        let hasCollections = version > Self.formatVersionWithoutCollections
+        guard type & ~Self.deadlineFlag == (hasCollections ? Self.collectionType : Self.stringType)
+        else { throw .invalid("object type") }
         let context = try CausalContext(from: &reader)
         let count = try reader.readCount()
         var entries = InlineFirst<Entry>()
@@ -94,8 +102,9 @@ extension Object {
             entries.append(entry)
         }
         let marks = version == 1 ? [] : try [CounterMark](from: &reader, within: context)
-        try reader.finish()
         self.init(context: context, entries: entries, covered: marks)
+        if hasCollections { collections = try Collections(from: &reader, within: context) }
+        try reader.finish()
         guard deadlineMsAny == (type & Self.deadlineFlag != 0) else {
             throw .invalid("deadline flag")
         }
@@ -107,8 +116,14 @@ extension Object {
         record.count > 1 && record[1] & deadlineFlag != 0
     }
 
+    /// Whether the record needs the feature level of collections, told by its first byte.
+    public static func needsCollections(record: Span<UInt8>) -> Bool {
+        !record.isEmpty && record[0] > formatVersionWithoutCollections
+    }
+
     /// The oldest that can say all that is here.
     private var formatVersion: UInt8 {
+        guard collections == nil else { return Self.formatVersion }
         var version =
             covered.isEmpty ? Self.formatVersionWithoutCounters : Self.formatVersionWithoutCausal
         entries.forEach { entry in
@@ -116,7 +131,7 @@ extension Object {
                 version = max(version, Self.formatVersionWithoutCausal)
             }
             if entry.isCausal { version = max(version, Self.formatVersionWithoutLifts) }
-            if entry.lift > 0 { version = Self.formatVersion }
+            if entry.lift > 0 { version = Self.formatVersionWithoutCollections }
         }
         return version
     }
@@ -125,7 +140,7 @@ extension Object {
         for index in entries.indices {
             if case .at = entries[index].deadline { return true }
         }
-        return false
+        return collections?.tables.contains { $0.expiringCount > 0 } ?? false
     }
 
     private static func encode(_ entry: Entry, into bytes: inout [UInt8]) {

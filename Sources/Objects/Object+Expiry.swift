@@ -28,6 +28,9 @@ extension Object {
 
     /// This object without its expired entries; nil if they are no threat to `other`.
     private func withoutExpired(beside other: Object, nowMs: UInt64) -> Object? {
+        if collections != nil, let rest = withoutExpiredCollection(beside: other, nowMs: nowMs) {
+            return rest
+        }
         guard other.hasShare, !isLive(nowMs: nowMs), other.isLive(nowMs: nowMs) else { return nil }
         let unseen = entries.filter { $0.share == nil && !other.context.contains($0.dot) }
         guard let last = unseen.max(by: { $1.isLater(than: $0) }),
@@ -57,6 +60,8 @@ extension Object {
         var rest = self
         for entry in expired { if let mark = entry.mark { rest.covered.note(mark) } }
         rest.entries.removeAll { !kept.contains($0.dot) }
+        rest.collections?.tables = []
+        rest.collections?.isExpired = false
         rest.settleCounters()
         return rest
     }

@@ -39,24 +39,35 @@ extension Object {
     /// Whether a client finds the same values in both, in the same order, and the same deadline.
     public func showsSame(as other: Object, nowMs: UInt64) -> Bool {
         deadlineMs == other.deadlineMs && siblings(nowMs: nowMs) == other.siblings(nowMs: nowMs)
+            && view(nowMs: nowMs)?.value == other.view(nowMs: nowMs)?.value
     }
 
     /// Whether this shows what `other` does, by the same events: a context that was read of one
     /// covers the same of both.
     public func stands(for other: Object, nowMs: UInt64) -> Bool {
-        entries.map(\.dot) == other.entries.map(\.dot) && showsSame(as: other, nowMs: nowMs)
+        events.map(\.dot) == other.events.map(\.dot) && showsSame(as: other, nowMs: nowMs)
     }
 
-    /// The size of the largest value.
-    public var valueSizeMax: Int { entries.reduce(0) { max($0, $1.register?.count ?? 0) } }
+    /// The size of the largest value, field or member.
+    public var valueSizeMax: Int {
+        var size = entries.reduce(0) { max($0, $1.register?.count ?? 0) }
+        for table in collections?.tables ?? [] {
+            for cell in table.cells {
+                if table.type != .list { size = max(size, cell.name.count) }
+                cell.entries.forEach { size = max(size, $0.bytes.count) }
+            }
+        }
+        return size
+    }
 
     /// Gives all entries new stamps, in the order of their stamps and of their ranks.
     ///
     /// - Parameter next: each one greater than the one before.
     public mutating func restamp(_ next: () -> Timestamp) {
         var stamps: [(old: Timestamp, new: Timestamp)] = []
-        for old in entries.flatMap({ [$0.stamp, $0.rank] }).sorted() where old != stamps.last?.old {
-            stamps.append((old, next()))
+        let all = events.map(\.stamp) + entries.map(\.rank)
+        for old in all.sorted() where old != stamps.last?.old { stamps.append((old, next())) }
+        collections?.mapStamps { event in stamps[stamps.partitionPoint { $0.old < event.stamp }].new
         }
         for index in entries.indices {
             let entry = entries[index]
@@ -79,6 +90,8 @@ extension Object {
             if let mark = entry.mark { result.covered.note(mark) }
         }
         result.entries.removeAll { !dots.contains($0.dot) }
+        result.collections?.removeAll { !other.context.contains($0.dot) }
+        result.collections?.isExpired = false
         result.settleCounters()
         return result.stands(for: other, nowMs: nowMs) ? result : nil
     }

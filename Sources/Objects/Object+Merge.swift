@@ -7,6 +7,7 @@ extension Object {
     /// The result depends on the set of events both sides know and on nothing else, so replicas
     /// that have seen the same events hold the same bytes, in whatever order they came.
     public mutating func merge(_ other: Object) -> Bool {
+        if collections != nil || other.collections != nil { return mergeCollections(other) }
         if context.isEmpty {
             guard !other.context.isEmpty else { return false }
             self = other

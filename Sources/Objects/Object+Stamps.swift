@@ -15,6 +15,10 @@ extension Object {
             entries[index].settle(at: stamp > limit ? least : stamp)
             isChanged = true
         }
+        if let latest = collections?.latestStamp, latest > limit {
+            collections?.mapStamps { $0.stamp > limit ? least : $0.stamp }
+            isChanged = true
+        }
         return isChanged
     }
 }

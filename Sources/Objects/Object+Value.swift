@@ -2,7 +2,12 @@ internal import MartletEssentials
 
 extension Object {
     /// What a plain command sees at `nowMs`, or nil when the key is absent, deleted or expired.
+    /// It is nil for a collection too, which `view(nowMs:)` shows.
     public func visible(nowMs: UInt64) -> StringView? {
+        if collections != nil, let table = shownTable {
+            guard table.type == .hyperLogLog, !isExpired(nowMs: nowMs) else { return nil }
+            return StringView(bytes: table.hyperLogLogBytes, deadlineMs: deadlineMs)
+        }
         if entries.count == 1, case .register(let bytes) = entries[0].content {
             switch entries[0].deadline {
             case .none, .never: return StringView(bytes: bytes)
@@ -22,6 +27,7 @@ extension Object {
     /// Without a register they are one value. What a plain overwrite came after is none.
     public func siblings(nowMs: UInt64) -> [[UInt8]] {
         guard !isExpired(nowMs: nowMs) else { return [] }
+        if shownTable != nil { return visible(nowMs: nowMs).map { [$0.bytes] } ?? [] }
         let registers = entries.filter { $0.isRegister }.sorted { $0.wins(over: $1) }
         if registers.isEmpty { return Increments(of: self).total.map { [$0] } ?? [] }
         return registers.compactMap { entry in

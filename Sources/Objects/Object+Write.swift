@@ -22,14 +22,22 @@ extension Object {
         case .setDeadline(let change):
             setDeadline(change, dot: dot, stamp: stamp, nowMs: nowMs)
         case .delete: dropEntries()
+        case .edit(let edits): edit(edits, WriteEvent(dot: dot, stamp: stamp), nowMs: nowMs)
+        case .replace(let value, let deadlineMs):
+            let event = WriteEvent(dot: dot, stamp: stamp)
+            replace(by: value, deadlineMs: deadlineMs, event, nowMs: nowMs)
         }
+        collections?.isExpired = false
         context.insert(dot)
     }
 
     /// Takes in an event that leaves nothing behind and covers nothing.
     ///
     /// - Parameter dot: a new one, as above.
-    public mutating func note(_ dot: Dot) { context.insert(dot) }
+    public mutating func note(_ dot: Dot) {
+        collections?.isExpired = false
+        context.insert(dot)
+    }
 
     /// Replaces what `seen` covers by `value`, or by nothing, as the write event `dot`: `DPUT` and
     /// `DDEL`. What the writer has not seen stays as siblings.
@@ -39,6 +47,9 @@ extension Object {
         for mark in seen.marks { covered.note(mark) }
         for entry in entries where seen.context.contains(entry.dot) { cover(entry) }
         entries.removeAll { seen.context.contains($0.dot) }
+        // Like a floor: an actor's element writes go with any later event of that actor.
+        collections?.removeAll { $0.dot.counter <= seen.context.highestCounter(of: $0.dot.actor) }
+        collections?.isExpired = false
         context.merge(seen.context)
         context.insert(dot)
         settleCounters()
@@ -49,13 +60,14 @@ extension Object {
     }
 
     /// Covers all that is here.
-    private mutating func dropEntries() {
+    mutating func dropEntries() {
+        collections?.tables = []
         for entry in entries { cover(entry) }
         entries.removeAll(keepingCapacity: true)
     }
 
     /// Remembers how much of a counter goes with `entry`.
-    private mutating func cover(_ entry: Entry) {
+    mutating func cover(_ entry: Entry) {
         if let mark = entry.mark { covered.note(mark) }
     }
 
@@ -78,7 +90,7 @@ extension Object {
         let entry = Entry(
             dot: dot, stamp: stamp, content: .register(bytes), deadline: deadline,
             isCausal: isCausal)
-        if entries.count == 1 {
+        if entries.count == 1, collections == nil {
             cover(entries[0])
             entries[0] = entry
         } else {
@@ -103,10 +115,11 @@ extension Object {
     /// Adds to this actor's run of increments, which moves to the new dot, or begins one; other
     /// actors' shares stay.
     private mutating func add(_ amount: Amount, dot: Dot, stamp: Timestamp, nowMs: UInt64) {
-        guard isLive(nowMs: nowMs) else {
+        guard isLive(nowMs: nowMs), collections == nil || shownTable == nil else {
             dropEntries()
             return begin(amount, dot: dot, stamp: stamp)
         }
+        collections?.tables = []
         let own = entries.firstIndex { entry in
             entry.dot.actor == dot.actor && entry.share.map { !$0.isExpired } ?? false
         }

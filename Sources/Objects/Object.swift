@@ -3,8 +3,8 @@ public import MartletEssentials
 
 /// One key as a replica holds it: the causal context and the dotted values that are still alive.
 ///
-/// A string has one cell, whose entries are held here, in the key's head record. Collections will
-/// keep this head (context and deadlines) and put each member's entries into a record of its own.
+/// A string has one cell, whose entries are held here, in the key's head record. A collection
+/// shares the head's context and TTL entries, and has a cell for each element (`Collections`).
 ///
 /// Merge is the delta-state rule (Almeida et al. 2018): an entry survives if the other side has it
 /// too, or has not seen its dot. Commutative, associative, idempotent.
@@ -17,6 +17,8 @@ public struct Object: Sendable, Equatable {
     public internal(set) var entries: InlineFirst<Entry>
     /// How far actors' increments were overwritten. Empty but for keys that were counters.
     public internal(set) var covered: [CounterMark]
+    /// Nil unless the key has held a collection.
+    var collections: Collections?
 
     public init() {
         self.init(context: CausalContext(), entries: InlineFirst(), covered: [])
@@ -46,6 +48,7 @@ public struct Object: Sendable, Equatable {
     /// older than the winner has no say: it was there when the winner replaced it, or would have
     /// been, had its coordinator heard of it.
     public var deadlineMs: UInt64? {
+        if collections != nil, shownTable != nil { return collectionDeadlineMs }
         let winner = entries.count > 1 ? winner : nil
         var latest: UInt64?
         var hasNever = false
@@ -64,19 +67,22 @@ public struct Object: Sendable, Equatable {
     }
 
     public func isExpired(nowMs: UInt64) -> Bool {
-        guard let deadlineMs else { return false }
-        return deadlineMs <= nowMs
+        guard let endMs = collections == nil ? deadlineMs : endMs else { return false }
+        return endMs <= nowMs
     }
 
     /// Whether contents are there, which a client may or may not see any more.
     public var hasValue: Bool {
+        if let collections, shownTable != nil { return !collections.isExpired }
         // By index: walking the list copies its entries.
         for index in entries.indices where entries[index].content.isLive { return true }
         return false
     }
 
     /// Whether a client sees a value: contents that are there and have not expired.
-    public func isLive(nowMs: UInt64) -> Bool { hasValue && !isExpired(nowMs: nowMs) }
+    public func isLive(nowMs: UInt64) -> Bool {
+        (hasValue || collections != nil && shownTable != nil) && !isExpired(nowMs: nowMs)
+    }
 
     /// Whether a payload is kept that no client can see any more.
     public func wantsExpiry(nowMs: UInt64) -> Bool {
@@ -85,7 +91,7 @@ public struct Object: Sendable, Equatable {
 
     /// The bytes of payload held, for size bounds.
     public var payloadSize: Int {
-        var size = 0
+        var size = collections?.payloadSize ?? 0
         entries.forEach { if case .register(let bytes) = $0.content { size += bytes.count } }
         return size
     }
@@ -93,7 +99,7 @@ public struct Object: Sendable, Equatable {
     /// The greatest stamp in here, lifts counted: what a receiver checks against its clock, and
     /// what the next write has to pass.
     public var latestStamp: Timestamp {
-        var latest = Timestamp.zero
+        var latest = collections?.latestStamp ?? .zero
         entries.forEach { latest = max(latest, $0.rank) }
         return latest
     }
@@ -123,6 +129,10 @@ public struct Object: Sendable, Equatable {
             let dot = Dot(actor: mark.actor, counter: mark.counter)
             hash = hash &* 33 &+ dot.fingerprint(salt: 0)
         }
+        if let collections {
+            hash = hash &* 35 &+ collections.fingerprint
+            if collections.isExpired { hash &+= UInt64(parts & 1) }
+        }
         return hash
     }
 
@@ -130,6 +140,10 @@ public struct Object: Sendable, Equatable {
     /// the same events, without a message and without a change of the context.
     public mutating func expire(nowMs: UInt64) {
         guard wantsExpiry(nowMs: nowMs) else { return }
+        if collections != nil, shownTable != nil {
+            collections?.isExpired = true
+            return
+        }
         for index in entries.indices {
             switch entries[index].content {
             case .none: continue
@@ -145,6 +159,10 @@ public struct Object: Sendable, Equatable {
 
     /// Drops entries written at or before `stamp`: what a cluster-wide flush has removed.
     public mutating func dropEntries(upTo stamp: Timestamp) {
+        if collections != nil, containsEvent(where: { $0.stamp <= stamp }) {
+            collections?.removeAll { $0.stamp <= stamp }
+            collections?.isExpired = false
+        }
         entries.removeAll { $0.stamp <= stamp }
     }
 
@@ -154,6 +172,7 @@ public struct Object: Sendable, Equatable {
     public mutating func forgetEntries(
         untilMs: UInt64, notIn known: CausalContext = CausalContext()
     ) -> Bool {
+        guard collections == nil else { return forgetEvents(untilMs: untilMs, notIn: known) }
         let old = entries.filter { $0.stamp.wallMs <= untilMs && !known.contains($0.dot) }
         guard !old.isEmpty else { return false }
         entries.removeAll { entry in old.contains { $0.dot == entry.dot } }
@@ -173,7 +192,7 @@ public struct Object: Sendable, Equatable {
 
     /// The actors of these nodes that the context speaks of, and of which nothing is alive.
     public func idleActors(of nodes: Set<NodeNumber>) -> [Actor] {
-        guard !nodes.isEmpty else { return [] }
+        guard !nodes.isEmpty, collections == nil else { return [] }
         return context.entries.map(\.actor).filter { actor in
             nodes.contains(actor.node) && !entries.contains { $0.dot.actor == actor }
         }
@@ -182,14 +201,16 @@ public struct Object: Sendable, Equatable {
     /// Forgets all about actors. Safe only where they write no more, and nothing that they wrote
     /// and that was replaced here is left anywhere: it would come back as a sibling.
     public mutating func retire(_ actors: [Actor]) {
+        guard collections == nil else { return }
         context.remove(actors)
         entries.removeAll { actors.contains($0.dot.actor) }
         covered.removeAll { actors.contains($0.actor) }
     }
 
-    /// Cuts the context to `actorsMax` actors and returns how many were dropped.
+    /// Cuts the context to `actorsMax` actors and returns how many were dropped. A key that has
+    /// held a collection keeps all its actors, or removed elements would return.
     public mutating func pruneContext(to actorsMax: Int) -> Int {
-        guard context.actorCount > actorsMax else { return 0 }
+        guard context.actorCount > actorsMax, collections == nil else { return 0 }
         let dropped = context.prune(to: actorsMax, keeping: entries.map(\.dot.actor))
         let context = context
         covered.removeAll { context.counter(of: $0.actor) < $0.counter }

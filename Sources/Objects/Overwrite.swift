@@ -38,7 +38,8 @@ public struct Overwrite: Sendable {
         /// Registers among it. Whoever writes blindly may have read the overwrite elsewhere and
         /// have come to a replica before it: so these count only where enough replicas held them.
         public var registers: [Dot] = []
-        /// Increments and deadlines: whoever makes one has asked a quorum.
+        /// Increments, deadlines and each actor's latest element write, which stands for its
+        /// earlier ones: whoever makes one has asked a quorum.
         public var others: [Dot] = []
         public var marks: [CounterMark] = []
 
@@ -98,6 +99,17 @@ public struct Overwrite: Sendable {
                 rest.others.append(other.dot)
             }
         }
+        // An element write that had seen the overwrite would have superseded its value.
+        var latest: [Dot] = []
+        merged.collections?.forEachEvent { event in
+            guard !context.contains(event.dot) else { return }
+            if let index = latest.firstIndex(where: { $0.actor == event.dot.actor }) {
+                latest[index] = max(latest[index], event.dot)
+            } else {
+                latest.append(event.dot)
+            }
+        }
+        for dot in latest where !rest.others.contains(dot) { rest.others.append(dot) }
         return rest
     }
 }
@@ -114,6 +126,7 @@ extension Object {
     /// an overwrite with that context leave anything beside it here.
     public func holdsMore(than context: CausalContext) -> Bool {
         entries.indices.contains { !context.contains(entries[$0].dot) }
+            || collections?.containsEvent { !context.contains($0.dot) } ?? false
     }
 
     /// Lifts what a client sees beside the registers `earlier` above them, and says whether there

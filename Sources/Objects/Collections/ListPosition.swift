@@ -1,0 +1,66 @@
+internal import MartletCausality
+internal import MartletEssentials
+
+/// The names of list cells: big-endian 64-bit words, compared lexicographically.
+///
+/// A position is a path that sorts strictly between its neighbors, whatever follows it, and then
+/// the actor and counter of the event that made it, which make it unique.
+enum ListPosition {
+    private static let middle: UInt64 = 1 << 63
+    /// The distance from the newer neighbor, where there is room. A run of insertions in one
+    /// direction then uses up a word only after about 2^31 elements.
+    private static let step: UInt64 = 1 << 32
+
+    static func isValid(_ name: [UInt8]) -> Bool {
+        name.count >= 24 && name.count % 8 == 0 && word(name.count / 8 - 1, of: name) != 0
+    }
+
+    static func word(_ index: Int, of name: [UInt8]) -> UInt64? {
+        guard index * 8 + 8 <= name.count else { return nil }
+        return name[index * 8..<index * 8 + 8].reduce(0) { $0 << 8 | UInt64($1) }
+    }
+
+    /// A position after `last`. The timestamp only orders concurrent pushes.
+    static func after(_ last: Cell?, _ event: WriteEvent) -> [UInt8] {
+        guard last?.key != .max else { return between(last?.name, nil, nearLower: true, event) }
+        return name([max(middle + offset(event), last.map { $0.key + 1 } ?? 0)], event)
+    }
+
+    static func before(_ first: Cell?, _ event: WriteEvent) -> [UInt8] {
+        guard first?.key != 0 else { return between(nil, first?.name, nearLower: false, event) }
+        return name([min(middle - offset(event), first.map { $0.key - 1 } ?? .max)], event)
+    }
+
+    /// - Parameter nearLower: whether the lower neighbor is the newer one, so that the next
+    ///   insertion is likely to follow this one.
+    static func between(
+        _ lower: [UInt8]?, _ upper: [UInt8]?, nearLower: Bool, _ event: WriteEvent
+    ) -> [UInt8] {
+        // A neighbor bounds the next word only while the path is a prefix of it.
+        var upper = upper
+        var path: [UInt64] = []
+        while true {
+            let low = lower.flatMap { word(path.count, of: $0) }
+            let high = upper.flatMap { word(path.count, of: $0) }
+            let gap = (high ?? .max) - (low ?? 0)
+            if gap >= 2 {
+                let distance = min(gap / 2, step)
+                path.append(nearLower ? (low ?? 0) + distance : (high ?? .max) - distance)
+                return name(path, event)
+            }
+            path.append(low ?? 0)
+            if gap > 0 { upper = nil }
+        }
+    }
+
+    private static func offset(_ event: WriteEvent) -> UInt64 { min(event.stamp.rawValue, 1 << 62) }
+
+    private static func name(_ path: [UInt64], _ event: WriteEvent) -> [UInt8] {
+        var name: [UInt8] = []
+        name.reserveCapacity(8 * path.count + 16)
+        for word in path { name.appendBigEndian(word) }
+        name.appendBigEndian(event.dot.actor.rawValue)
+        name.appendBigEndian(event.dot.counter)
+        return name
+    }
+}

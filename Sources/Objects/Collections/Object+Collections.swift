@@ -1,0 +1,219 @@
+internal import MartletCausality
+internal import MartletEssentials
+
+// Collections in the head: which type is shown, and how they are written and merged.
+// docs/internals/collections.md has the model.
+
+extension Object {
+    /// Whether the object's record needs the feature level of collections.
+    public var needsCollections: Bool { collections != nil }
+
+    /// Whether an element write is allowed. A collection's actors are never pruned, and half of
+    /// what a context can hold is kept for merges and for the deletion that frees the key.
+    public var hasRoomForElementWrite: Bool {
+        context.actorCount < CausalContext.actorsDecodedMax / 2
+    }
+
+    /// The type of the collection that is shown, expired or not; nil for a string or a tombstone.
+    public var collectionType: CollectionType? { shownTable?.type }
+
+    /// The write behind each entry: those in `entries`, type entries and those of cells.
+    public var events: [WriteEvent] {
+        var events = entries.map { WriteEvent(dot: $0.dot, stamp: $0.stamp) }
+        collections?.forEachEvent { events.append($0) }
+        return events
+    }
+
+    /// The number of `events`.
+    public var eventCount: Int {
+        var count = entries.count
+        collections?.forEachEvent { _ in count += 1 }
+        return count
+    }
+
+    /// Whether any of `events` matches. It allocates nothing.
+    public func containsEvent(where isWanted: (WriteEvent) -> Bool) -> Bool {
+        entries.contains { isWanted(WriteEvent(dot: $0.dot, stamp: $0.stamp)) }
+            || collections?.containsEvent(where: isWanted) ?? false
+    }
+
+    /// Of the types with elements and the string, the one written last; nil if that is the string.
+    /// It does not depend on the time, so an expired winner does not reveal a loser.
+    var shownTable: CellTable? {
+        guard let collections else { return nil }
+        var shown: CellTable?
+        var stamp = Timestamp.zero
+        for table in collections.tables where table.hasElements {
+            let latest = table.typeEntries.reduce(.zero) { max($0, $1.stamp) }
+            if latest >= stamp { (shown, stamp) = (table, latest) }
+        }
+        return entries.contains { $0.hasContent && $0.rank >= stamp } ? nil : shown
+    }
+
+    /// The key's TTL while a collection is shown: the longest, ignoring those of hidden strings.
+    var collectionDeadlineMs: UInt64? {
+        var latest: UInt64?
+        for entry in entries where !entry.hasContent {
+            guard case .at(let deadlineMs) = entry.deadline else { return nil }
+            latest = max(latest ?? 0, deadlineMs)
+        }
+        return latest
+    }
+
+    /// When the key ends, by its own TTL or by those of all its fields.
+    var endMs: UInt64? {
+        guard let fieldsEndMs = shownTable?.endMs else { return deadlineMs }
+        return min(fieldsEndMs, deadlineMs ?? .max)
+    }
+
+    // MARK: Writing
+
+    mutating func edit(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
+        let type = edits.type
+        let shown = isLive(nowMs: nowMs) ? collectionType : nil
+        if shown == type {
+            // The losers of a type conflict.
+            for entry in entries { cover(entry) }
+            entries.removeAll(where: \.hasContent)
+            collections?.tables.removeAll { $0.type != type }
+        } else {
+            let keepsDeadline = type == .hyperLogLog && shown == nil && isLive(nowMs: nowMs)
+            create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, event)
+        }
+        fill(edits, event, nowMs: nowMs)
+    }
+
+    mutating func replace(by value: Value, deadlineMs: UInt64?, _ event: WriteEvent, nowMs: UInt64)
+    {
+        let edits: Edits
+        switch value {
+        case .string(let bytes):
+            let mutation = Mutation.assign(bytes, deadline: deadlineMs.map { .set($0) } ?? .remove)
+            return write(mutation, dot: event.dot, stamp: event.stamp, nowMs: nowMs)
+        case .hash(let fields):
+            edits = .hash(
+                fields.map { field in
+                    let deadline = field.deadlineMs.map(DeadlineChange.set) ?? .remove
+                    return .set(field.name, value: field.value, deadline: deadline)
+                })
+        case .set(let members): edits = .set(members.map { .add($0) })
+        case .sortedSet(let members):
+            edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
+        case .list(let values): edits = .list([.pushLast(values)])
+        }
+        create(edits.type, deadlineMs: deadlineMs, event)
+        fill(edits, event, nowMs: nowMs)
+    }
+
+    /// Supersedes everything by an empty table. Like a string, a new collection has a TTL entry of
+    /// its own, so that the TTL of an earlier value which it has not seen cannot expire it.
+    private mutating func create(_ type: CollectionType, deadlineMs: UInt64?, _ event: WriteEvent) {
+        dropEntries()
+        let deadline = deadlineMs.map(Entry.Deadline.at) ?? .never
+        entries.append(
+            Entry(dot: event.dot, stamp: event.stamp, content: .none, deadline: deadline))
+        collections = Collections()
+        collections?.tables = [CellTable(type)]
+    }
+
+    /// Applies `edits` to the only table.
+    private mutating func fill(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
+        collections?.tables[0].apply(edits, event, nowMs: nowMs)
+        if collections?.tables[0].hasElements == false { dropEntries() }
+    }
+
+    // MARK: Merging
+
+    /// The merge where at least one side has `collections`.
+    @inline(never)
+    mutating func mergeCollections(_ other: Object) -> Bool {
+        let before = collections
+        var joined = Collections()
+        for type in CollectionType.allCases {
+            let mine = collections?.tables.first { $0.type == type }
+            let theirs = other.collections?.tables.first { $0.type == type }
+            guard mine != nil || theirs != nil else { continue }
+            let table = (mine ?? CellTable(type))
+                .joined(context, with: theirs ?? CellTable(type), other.context)
+            if !table.isEmpty { joined.tables.append(table) }
+        }
+        joined.isExpired =
+            before?.isExpired == true && context.includes(other.context)
+            || other.collections?.isExpired == true && other.context.includes(context)
+        var head = other
+        head.collections = nil
+        collections = nil
+        let isChanged = merge(head)
+        collections = joined
+        return isChanged || joined != before
+    }
+
+    /// This object as if it had been deleted when its collection expired; nil unless `other` has
+    /// written elements since then without continuing the collection's life.
+    ///
+    /// A plain merge would expire the new elements, or revive the old ones.
+    func withoutExpiredCollection(beside other: Object, nowMs: UInt64) -> Object? {
+        guard let theirs = other.collections, shownTable != nil,
+            let endMs = deadlineMs, endMs <= nowMs, other.isLive(nowMs: nowMs)
+        else { return nil }
+        let lastSet = entries.lazy.filter { !$0.hasContent }.map(\.stamp).max() ?? .zero
+        func isLate(_ event: WriteEvent) -> Bool {
+            event.stamp.wallMs >= endMs && event.stamp > lastSet
+        }
+        guard theirs.containsEvent(where: { isLate($0) && !context.contains($0.dot) }) else {
+            return nil
+        }
+        if theirs.containsEvent(where: { context.contains($0.dot) }) {
+            // It is the same collection, and the other side may have extended its TTL.
+            var merged = self
+            _ = merged.merge(other)
+            guard !merged.isLive(nowMs: nowMs) else { return nil }
+        }
+        var rest = self
+        rest.dropEntries()
+        // A plain merge may have put late elements here already. Timestamps that were ahead of the
+        // clock when the TTL was set do not identify them.
+        if lastSet.wallMs < endMs {
+            rest.collections = collections
+            rest.collections?.removeAll { !isLate($0) }
+            rest.collections?.isExpired = false
+        }
+        return rest
+    }
+
+    // MARK: Purge watermark
+
+    /// `forgetEntries` for an object with `collections`. It keeps everything if the context could
+    /// not list the remaining dots.
+    mutating func forgetEvents(untilMs: UInt64, notIn known: CausalContext) -> Bool {
+        func isOld(_ dot: Dot, _ stamp: Timestamp) -> Bool {
+            stamp.wallMs <= untilMs && !known.contains(dot)
+        }
+        guard containsEvent(where: { isOld($0.dot, $0.stamp) }) else { return false }
+        var withdrawn = events.filter { isOld($0.dot, $0.stamp) }.map(\.dot)
+        // A run's earlier increments are in its entry and nowhere else.
+        for entry in entries where isOld(entry.dot, entry.stamp) {
+            guard let start = entry.share?.start else { continue }
+            withdrawn.append(Dot(actor: entry.dot.actor, counter: start))
+        }
+        for cell in (collections?.tables ?? []).lazy.flatMap(\.cells) {
+            for entry in cell.entries where isOld(entry.dot, entry.stamp) {
+                guard let start = entry.run?.start else { continue }
+                withdrawn.append(Dot(actor: entry.dot.actor, counter: start))
+            }
+        }
+        var rest = self
+        rest.entries.removeAll { isOld($0.dot, $0.stamp) }
+        rest.collections?.removeAll { isOld($0.dot, $0.stamp) }
+        rest.collections?.isExpired = false
+        for dot in withdrawn.sorted() { rest.context.withdraw(dot, keeping: []) }
+        for dot in rest.events.map(\.dot).sorted() {
+            rest.context.insert(dot)
+            guard rest.context.isDecodable else { return false }
+        }
+        let context = rest.context
+        rest.covered.removeAll { context.counter(of: $0.actor) < $0.counter }
+        self = context.isEmpty ? Object() : rest
+        return true
+    }
+}
