@@ -138,13 +138,14 @@ let package = Package(
         library("PeerProtocol", ["Essentials", "Hashing"]),
         library("Objects", ["Causality", "Essentials", "Hashing"]),
         library("Records", ["Essentials", "Hashing", "Placement"]),
+        library("RDB", ["Essentials", "Objects"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
         library("Consensus", ["Essentials"]),
         library(
             "Commands",
             [
-                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
+                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
             ]),
         library("Membership", ["Essentials", "Hashing", "Placement"]),
         library("Replication"),
@@ -210,7 +211,7 @@ let package = Package(
             "martlet-dump",
             [
                 "CZlib", "Essentials", "Hashing", "MartletBuild", "MartletClient", "Objects",
-                "Platform",
+                "Platform", "RDB",
             ]),
         program(
             "martlet-sim",
@@ -222,13 +223,15 @@ let package = Package(
         tests("BackupsTests", ["Backups", "Essentials"]),
         tests("CausalityTests", ["Causality", "Essentials"]),
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
+        support("RDBSamples", ["Essentials", "Objects", "RDB"]),
+        tests("RDBTests", ["Objects", "RDB", "RDBSamples"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
         tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),
         tests(
             "CommandsTests",
             [
-                "Commands", "Essentials", "Objects", "Placement", "RESP", "TestSupport",
+                "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP", "TestSupport",
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
@@ -289,7 +292,8 @@ let package = Package(
             "FuzzTests",
             [
                 "Causality", "Commands", "Consensus", "Engine", "Essentials", "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
+                "Membership", "Objects", "PeerProtocol", "Placement", "RDB", "RDBSamples", "RESP",
+                "Records",
             ]),
         tests("RepositoryTests", []),
     ]

@@ -10,7 +10,7 @@ import MartletPeerProtocol
 
 extension Format {
     static let all = [
-        peerMessages, handshake, control, topology, change, keyRequest, object, contextToken, dump,
+        peerMessages, handshake, control, topology, change, keyRequest, object, contextToken,
     ]
 
     /// The payload of a frame: header and messages.
@@ -123,19 +123,6 @@ extension Format {
             Samples.use(object)
         }
         return ContextToken.encode(seen, of: Samples.key)
-    }
-
-    private static let dump = Format(
-        name: "dumps", samples: Samples.dumps,
-        seal: { bytes in
-            var sealed = Array(bytes.dropLast(8))
-            sealed.appendLittleEndian(CRC64.checksum(sealed, in: 0..<sealed.count))
-            return sealed
-        }
-    ) { bytes in
-        // A value may be far larger than its compressed form, so the size is bounded here.
-        guard let value = try? Dump.decode(bytes, valueSizeMax: bytes.count) else { return nil }
-        return Dump.encode(value)
     }
 
     private static func encoded(_ encode: (inout [UInt8]) -> Void) -> [UInt8] {

@@ -89,10 +89,6 @@ enum Samples {
         StringView(bytes: Array("hello".utf8), deadlineMs: 500),
     ]
 
-    static let dumps: [[UInt8]] = [0, 3, 63, 64, 300].map { size in
-        Dump.encode((0..<size).map { UInt8(truncatingIfNeeded: $0) })
-    }
-
     // MARK: Peers
 
     static let peerMessages: [PeerMessage] = [

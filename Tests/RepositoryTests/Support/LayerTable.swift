@@ -3,7 +3,7 @@ struct LayerTable {
     /// Lowest first. A target may import the targets listed before it.
     let pure = [
         "Essentials", "HashSlots", "Hashing", "Histories", "MartletBuild",
-        "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records",
+        "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records", "RDB",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
         "Engine",
     ]

@@ -1,0 +1,59 @@
+internal import MartletEssentials
+public import MartletObjects
+
+/// The payload of `DUMP`, `RESTORE` and `MIGRATE`. Redis defines the format:
+///
+///     type (1), the value as in an RDB file, RDB version (2, little-endian),
+///     CRC-64 of all before (8, little-endian)
+public enum DumpPayload {
+    public enum Failure: Error, Equatable {
+        case versionOrChecksum
+        /// Also a duplicate element, a NaN score or an empty collection.
+        case badFormat
+        case tooLarge
+        /// The text names the type, such as "stream".
+        case unsupported(String)
+    }
+
+    private static let footerSize = 10
+
+    /// A payload that Redis 7.0 and later restore. A hash with field expiries has no such form, and
+    /// gets Valkey 9's, so that a server without the feature rejects it rather than losing them.
+    public static func encode(_ value: Value) -> [UInt8] {
+        let version: RDBVersion = value.hasFieldExpiry ? .valkey9 : .redis7
+        let type = value.typeCode(in: version)
+        var bytes = [type.rawValue]
+        bytes.appendRDB(value, as: type)
+        bytes.appendLittleEndian(UInt16(version.number))
+        bytes.appendLittleEndian(CRC64.checksum(bytes, in: 0..<bytes.count))
+        return bytes
+    }
+
+    /// Reads a payload of Redis up to 8.8 or of Valkey up to 9.1.
+    ///
+    /// A collection is not empty, and has no duplicate names and no NaN score. A sorted set is in
+    /// ascending order. Hash fields may have expired already.
+    ///
+    /// - Parameter sizeMax: for a string, or for all elements together plus 8 bytes each.
+    public static func decode(_ payload: [UInt8], sizeMax: Int) throws(Failure) -> Value {
+        let end = payload.count - footerSize
+        guard end >= 0 else { throw .versionOrChecksum }
+        var footer = ByteReader(payload, in: end..<payload.count)
+        guard let number = try? footer.readLittleEndian(UInt16.self),
+            let version = RDBVersion(Int(number)),
+            let checksum = try? footer.readLittleEndian(UInt64.self),
+            checksum == CRC64.checksum(payload, in: 0..<payload.count - 8)
+        else { throw .versionOrChecksum }
+        // As in Redis, bytes between the value and the footer are ignored.
+        var input = RDBInput(Array(payload[..<end]))
+        let contents = try? ValueDecoder.decode(
+            TypeCode(input.readByte(), in: version), from: &input, version: version,
+            sizeMax: sizeMax)
+        switch contents {
+        case .value(let value): return value
+        case .tooLarge: throw .tooLarge
+        case .unsupported(let type): throw .unsupported(type)
+        case .empty, nil: throw .badFormat
+        }
+    }
+}

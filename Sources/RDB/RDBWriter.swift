@@ -1,0 +1,43 @@
+internal import MartletEssentials
+public import MartletObjects
+
+/// Writes an RDB file with the keys of database 0, in pieces.
+public struct RDBWriter: Sendable {
+    private let version: RDBVersion
+    private var pending: [UInt8]
+    /// Of the bytes that have been taken.
+    private var checksum: UInt64 = 0
+
+    /// Hash field expiries are left out unless `version.hasFieldExpiry`.
+    public init(version: RDBVersion) {
+        self.version = version
+        pending = version.header + [Opcode.database.rawValue, 0]
+    }
+
+    /// Redis refuses to load a file in which a key occurs twice.
+    public mutating func append(key: [UInt8], value: Value, deadlineMs: UInt64?) {
+        if let deadlineMs {
+            pending.append(Opcode.expiryMs.rawValue)
+            pending.appendLittleEndian(min(deadlineMs, UInt64(Int64.max)))
+        }
+        let type = value.typeCode(in: version)
+        pending.append(type.rawValue)
+        pending.appendRDB(string: key)
+        pending.appendRDB(value, as: type)
+    }
+
+    /// The bytes that have not been taken yet.
+    public mutating func take() -> [UInt8] {
+        defer { pending = [] }
+        checksum = CRC64.checksum(pending, in: 0..<pending.count, continuing: checksum)
+        return pending
+    }
+
+    /// The rest of the file, with its end marker and checksum.
+    public consuming func finish() -> [UInt8] {
+        pending.append(Opcode.end.rawValue)
+        var bytes = take()
+        bytes.appendLittleEndian(checksum)
+        return bytes
+    }
+}

@@ -1,0 +1,63 @@
+import MartletObjects
+import MartletRDB
+import Testing
+
+@testable import MartletRDBSamples
+
+/// Mutated `DUMP` payloads and RDB files, with valid checksums so that the mutations are parsed.
+@Suite struct RDBFuzzTests {
+    private static let sizeMax = 300
+    private static let bodies = RDBSamples.values.map(\.body) + RDBSamples.unsupported.map(\.body)
+
+    /// Whether the model can take `value`, and it keeps to the size limit.
+    private func isValid(_ value: Value) -> Bool {
+        func isValid(names: [[UInt8]], values: [[UInt8]] = []) -> Bool {
+            names.count + values.count > 0 && Set(names).count == names.count
+                && (names + values).joined().count <= Self.sizeMax
+        }
+        return switch value {
+        case .string(let bytes): isValid(names: [bytes])
+        case .list(let elements): isValid(names: [], values: elements)
+        case .set(let members): isValid(names: members)
+        case .hash(let fields): isValid(names: fields.map(\.name), values: fields.map(\.value))
+        case .sortedSet(let members):
+            isValid(names: members.map(\.member)) && !members.contains { $0.score.isNaN }
+        }
+    }
+
+    @Test func `a payload is rejected, or is a valid value that can be dumped again`() throws {
+        var inputs = NearMisses(
+            of: Self.bodies + [DumpPayload.encode(RDBSamples.expiring)], seed: FuzzBudget.seed)
+        var accepted = 0
+        for index in 0..<FuzzBudget.inputs {
+            let input = payload(inputs.next(), version: index % 4 == 0 ? 80 : 14)
+            guard let value = try? DumpPayload.decode(input, sizeMax: Self.sizeMax) else {
+                continue
+            }
+            accepted += 1
+            let again = try DumpPayload.decode(DumpPayload.encode(value), sizeMax: Self.sizeMax)
+            try #require(isValid(value) && again == value, "\(input)")
+        }
+        #expect(accepted * 200 > FuzzBudget.inputs, "only \(accepted) inputs were accepted")
+    }
+
+    @Test func `a file is rejected, or gives the same valid values in chunks of any size`() throws {
+        let prefix = hex("fa 0161 c040 fe00 fb0101 f5 0161 fc0500000000000000 f807")
+        var inputs = NearMisses(
+            of: Self.bodies.map { prefix + key("k", $0) }, seed: FuzzBudget.seed)
+        var accepted = 0
+        for index in 0..<FuzzBudget.inputs {
+            let input = file([inputs.next()], header: index % 4 == 0 ? "VALKEY080" : "REDIS0014")
+            guard let whole = try? items(in: input, chunkSize: 1000, valueSizeMax: Self.sizeMax)
+            else { continue }
+            accepted += 1
+            try #require(try items(in: input, valueSizeMax: Self.sizeMax) == whole, "\(input)")
+            for case .key(let key) in whole {
+                if case .value(let value) = key.contents {
+                    try #require(isValid(value), "\(input)")
+                }
+            }
+        }
+        #expect(accepted * 200 > FuzzBudget.inputs, "only \(accepted) inputs were accepted")
+    }
+}

@@ -1,0 +1,101 @@
+import MartletObjects
+import MartletRDB
+import Testing
+
+@testable import MartletRDBSamples
+
+@Suite struct RDBFileTests {
+    private let last = key("last", [0, 0])
+
+    private func item(
+        _ name: String, _ contents: RDBContents, database: UInt64 = 0, deadlineMs: UInt64? = nil
+    ) -> RDBReader.Item {
+        .key(
+            RDBKey(database: database, name: text(name), deadlineMs: deadlineMs, contents: contents)
+        )
+    }
+
+    private var lastItem: RDBReader.Item { item("last", .value(.string([]))) }
+
+    @Test func `a value is read or skipped exactly to its end`() throws {
+        for (body, value) in RDBSamples.values {
+            let bytes = file([key("k", body), last])
+            #expect(try items(in: bytes) == [item("k", .value(value)), lastItem])
+            #expect(try items(in: bytes, valueSizeMax: 0) == [item("k", .tooLarge), lastItem])
+        }
+        for (body, type) in RDBSamples.unsupported {
+            let bytes = file([key("k", body), last])
+            #expect(try items(in: bytes) == [item("k", .unsupported(type)), lastItem])
+        }
+    }
+
+    @Test func `an expiry applies to the next key, and a database to all that follow`() throws {
+        let bytes = file([
+            hex("fa 0161 c040 fe00 fb0101 f4010203 fc0500000000000000 f807"), key("a", [0, 0]),
+            last,
+            hex("fe03 fd02000000 f901"), key("b", [0, 0]), key("c", [1, 0]),
+        ])
+        let empty = RDBContents.value(.string([]))
+        #expect(
+            try items(in: bytes) == [
+                item("a", empty, deadlineMs: 5), lastItem,
+                item("b", empty, database: 3, deadlineMs: 2000), item("c", .empty, database: 3),
+            ])
+    }
+
+    @Test func `functions and the data of modules are named`() throws {
+        let bytes = file([
+            [245] + sized(text("#!lua name=lib\nreturn")), hex("f6 0166 016c 01 0164 0163"),
+            hex("f7 81bde72da2bb1eb400 0202 050161 00"), hex("f3 01 00000000 0201 00"),
+            key("m", [0, 0]), last,
+        ])
+        #expect(
+            try items(in: bytes) == [
+                .unsupported(kind: "function library", name: text("lib")),
+                .unsupported(kind: "function library", name: text("f")),
+                .unsupported(kind: "module data", name: text("vectorset")),
+                item("m", .unsupported("key with module metadata")), lastItem,
+            ])
+    }
+
+    @Test func `a truncated or corrupt file is an error`() throws {
+        let bytes = file([key("k", hex("00 0161")), last])
+        for size in bytes.indices {
+            #expect(throws: RDBError.truncated) { try items(in: Array(bytes[..<size])) }
+        }
+        var changed = bytes
+        changed[13] ^= 1
+        #expect(throws: RDBError.corrupt("wrong checksum")) { try items(in: changed) }
+        #expect(throws: RDBError.unsupported("RDB version 15")) {
+            try items(in: file([], header: "REDIS0015"))
+        }
+        #expect(throws: RDBError.unsupported("RDB type 24")) {
+            try items(in: file([key("k", [24])], header: "VALKEY080"))
+        }
+    }
+
+    @Test func `the checksum may be disabled, and old versions have none`() throws {
+        let disabled = Array(file([last]).dropLast(8)) + [UInt8](repeating: 0, count: 8)
+        #expect(try items(in: disabled) == [lastItem])
+        #expect(try items(in: text("REDIS0004") + last + [0xFF]) == [lastItem])
+    }
+
+    @Test(arguments: [RDBVersion.redis5, .redis74, .valkey9])
+    func `a written file is read back, with field expiries if its version has them`(
+        version: RDBVersion
+    ) throws {
+        var writer = RDBWriter(version: version)
+        var (bytes, expected) = ([UInt8](), [RDBReader.Item]())
+        for (index, (_, value)) in RDBSamples.values.enumerated() {
+            let deadlineMs: UInt64? = index % 2 == 0 ? nil : 77
+            writer.append(key: text("\(index)"), value: value, deadlineMs: deadlineMs)
+            bytes += writer.take()
+            var kept = value
+            if !version.hasFieldExpiry, case .hash(let fields) = value {
+                kept = .hash(fields.map { HashField(name: $0.name, value: $0.value) })
+            }
+            expected.append(item("\(index)", .value(kept), deadlineMs: deadlineMs))
+        }
+        #expect(try items(in: bytes + writer.finish(), chunkSize: 1000) == expected)
+    }
+}
