@@ -155,13 +155,14 @@ let package = Package(
         library("PeerProtocol", ["Essentials", "Hashing"]),
         library("Objects", ["Causality", "Essentials", "Hashing"]),
         library("Records", ["Essentials", "Hashing", "Placement"]),
+        library("RDB", ["Essentials", "Objects"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
         library("Consensus", ["Essentials", "Injection"]),
         library(
             "Commands",
             [
-                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
+                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
             ]),
         library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
@@ -237,7 +238,7 @@ let package = Package(
             "martlet-dump",
             [
                 "CZlib", "Essentials", "Hashing", "MartletBuild", "MartletClient", "Objects",
-                "Platform",
+                "Platform", "RDB",
             ]),
         program(
             "martlet-sim",
@@ -252,13 +253,15 @@ let package = Package(
         tests("BackupsTests", ["Backups", "Essentials"]),
         tests("CausalityTests", ["Causality", "Essentials"]),
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
+        support("RDBSamples", ["Essentials", "Objects", "RDB"]),
+        tests("RDBTests", ["Objects", "RDB", "RDBSamples"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
         tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),
         tests(
             "CommandsTests",
             [
-                "Commands", "Essentials", "Objects", "Placement", "RESP", "TestSupport",
+                "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP", "TestSupport",
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
@@ -320,8 +323,8 @@ let package = Package(
             "FuzzTests",
             [
                 "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
-                "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
+                "Hashing", "Membership", "Objects", "PeerProtocol", "Placement", "RDB",
+                "RDBSamples", "RESP", "Records",
             ]),
         tests("RepositoryTests", []),
     ]
