@@ -261,7 +261,8 @@ let package = Package(
         tests(
             "CommandsTests",
             [
-                "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP", "TestSupport",
+                "Causality", "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP",
+                "TestSupport",
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),

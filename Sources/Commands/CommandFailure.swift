@@ -18,6 +18,15 @@ public struct CommandFailure: Error, Sendable, Equatable {
     static let tooLarge = CommandFailure(
         "ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
+    public static let wrongType = CommandFailure(
+        "WRONGTYPE Operation against a key holding the wrong kind of value")
+
+    static func collectionTooLarge(sizeMax: Int) -> CommandFailure {
+        CommandFailure(
+            "ERR collection exceeds maximum allowed size (value-max is \(sizeMax) bytes, and each "
+                + "element counts its length plus about 128): remove elements or raise value-max")
+    }
+
     static let keyTooLarge = CommandFailure(
         "ERR key exceeds maximum allowed size (\(KeyRequest.keySizeMax) bytes)")
 

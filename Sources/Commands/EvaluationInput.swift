@@ -1,3 +1,4 @@
+internal import MartletEssentials
 public import MartletObjects
 
 /// Everything that the evaluation of a command may look at: the key's state, the time and limits.
@@ -5,8 +6,22 @@ public struct EvaluationInput: Sendable {
     /// Redis' default of `proto-max-bulk-len`.
     public static let valueSizeMaxOfRedis = 512 << 20
 
+    /// A key that has held a collection. Boxed, so that commands on strings do not pay for it.
+    private final class Typed: Sendable {
+        let object: Object
+        let view: KeyView?
+
+        init(_ object: Object, nowMs: UInt64) {
+            self.object = object
+            view = object.view(nowMs: nowMs)
+        }
+    }
+
+    /// The key's string, if `typed` is nil.
     private let current: StringView?
-    let nowMs: UInt64
+    private var typed: Typed?
+    private var randomSeed: UInt64 = 0
+    public var nowMs: UInt64
     let valueSizeMax: Int
 
     /// - Parameter string: nil if the key does not exist or has expired.
@@ -16,21 +31,86 @@ public struct EvaluationInput: Sendable {
         self.valueSizeMax = valueSizeMax
     }
 
+    /// - Parameter randomSeed: should differ from one command to the next.
+    public init(_ object: borrowing Object, nowMs: UInt64, valueSizeMax: Int, randomSeed: UInt64) {
+        if object.needsCollections {
+            current = nil
+            typed = Typed(copy object, nowMs: nowMs)
+        } else {
+            current = object.visible(nowMs: nowMs)
+        }
+        self.nowMs = nowMs
+        self.valueSizeMax = valueSizeMax
+        self.randomSeed = randomSeed
+    }
+
     /// Whether the key has a value of any type.
-    var exists: Bool { current != nil }
+    public var exists: Bool { current != nil || typed?.view != nil }
 
     /// When the key expires, in milliseconds since 1970; nil if it is absent or has no TTL.
-    var expiryMs: UInt64? { current?.deadlineMs }
+    var expiryMs: UInt64? { current?.deadlineMs ?? typed?.view?.deadlineMs }
 
-    /// The key's string; nil if the key does not exist. Commands have no other access to it, so a
-    /// check of the value's type belongs here.
+    /// The key's value of whichever type; nil if the key does not exist.
+    var contents: KeyView.Contents? { current.map { .string($0.bytes) } ?? typed?.view?.contents }
+
+    /// The bytes that the value counts towards `valueSizeMax`.
+    var size: Int { current?.bytes.count ?? typed?.object.payloadSize ?? 0 }
+
+    /// A generator for commands that pick elements at random.
+    func makeRandom() -> SeededRandom { SeededRandom(seed: randomSeed) }
+
+    // Each accessor returns nil if the key does not exist, and throws if it has another type.
+
+    /// A HyperLogLog is a string too.
     @inline(__always)
-    func string() throws(CommandFailure) -> StringView? { current }
+    func string() throws(CommandFailure) -> StringView? {
+        guard let view = typed?.view else { return current }
+        guard case .string(let bytes) = view.contents else { throw .wrongType }
+        return StringView(bytes: bytes, deadlineMs: view.deadlineMs)
+    }
+
+    func hash() throws(CommandFailure) -> HashView? {
+        guard let contents else { return nil }
+        guard case .hash(let hash) = contents else { throw .wrongType }
+        return hash
+    }
+
+    func set() throws(CommandFailure) -> SetView? {
+        guard let contents else { return nil }
+        guard case .set(let set) = contents else { throw .wrongType }
+        return set
+    }
+
+    func sortedSet() throws(CommandFailure) -> SortedSetView? {
+        guard let contents else { return nil }
+        guard case .sortedSet(let set) = contents else { throw .wrongType }
+        return set
+    }
+
+    func list() throws(CommandFailure) -> ListView? {
+        guard let contents else { return nil }
+        guard case .list(let list) = contents else { throw .wrongType }
+        return list
+    }
 
     /// Rejects a string of `size + added` bytes if that exceeds the limit.
     @inline(__always)
     func checkSize(_ size: Int, adding added: Int = 0) throws(CommandFailure) {
         let (total, overflow) = size.addingReportingOverflow(added)
         guard !overflow, total <= valueSizeMax else { throw .tooLarge }
+    }
+
+    /// Rejects a write that would take a collection beyond its bounds. Removals always pass.
+    @inline(never)
+    func checkBounds(ofCollectionAfter mutation: Mutation) throws(CommandFailure) {
+        let object = typed?.object ?? Object()
+        if object.wouldExceed(valueSizeMax, after: mutation, nowMs: nowMs) {
+            throw .collectionTooLarge(sizeMax: valueSizeMax)
+        }
+        if case .edit(let edits) = mutation, edits.isRemoval { return }
+        guard object.hasRoomForElementWrite else {
+            throw CommandFailure(
+                "ERR the collection's causal context is full: RENAME it to a new key")
+        }
     }
 }

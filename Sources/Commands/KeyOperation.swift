@@ -67,6 +67,9 @@ struct Workload: Sendable {
 
     static func stores(_ size: Int) -> Workload { Workload(fixed: Operation.storingCost * size) }
 
+    /// Stores a `DUMP` payload, of which one byte can expand to many.
+    static func restores(_ size: Int) -> Workload { Workload(fixed: 128 * size) }
+
     static func rewritesValue(adding size: Int) -> Workload {
         Workload(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
     }

@@ -15,12 +15,16 @@ protocol MultiKeyCommand: Sendable {
 
     /// Whether `advance` receives error replies. By default the first error ends the command.
     var handlesErrors: Bool { get }
+
+    /// What a request's `WRONGTYPE` error is replaced with, such as null for `MGET`; nil by default.
+    var wrongTypeReply: Reply? { get }
 }
 
 extension MultiKeyCommand {
     var runsAlone: Bool { true }
     var writesBlindly: Bool { false }
     var handlesErrors: Bool { false }
+    var wrongTypeReply: Reply? { nil }
 }
 
 /// Runs a multi-key command.
@@ -62,6 +66,10 @@ public struct MultiKeyPlan: Sendable {
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     /// Must not be called once the plan has finished.
     public mutating func advance(replies: [Reply]) -> Step {
+        var replies = replies
+        if let substitute = command.wrongTypeReply, replies.contains(where: \.isError) {
+            replies = replies.map { $0 == .error(CommandFailure.wrongType.text) ? substitute : $0 }
+        }
         if command.handlesErrors { return command.advance(replies) }
         hasWritten = hasWritten || isWriting && replies.contains(where: \.reportsChange)
         if let error = failure(among: replies) { return .finished(error) }
@@ -91,10 +99,11 @@ extension Reply {
     /// Whether a request that writes has changed something.
     fileprivate var reportsChange: Bool {
         switch self {
-        case .simple: true
+        case .simple, .bulk: true
         case .integer(let count): count > 0
-        case .error, .bulk, .null, .nullArray, .array, .map, .set, .push, .double, .boolean,
-            .bigNumber, .verbatim:
+        case .array(let elements): !elements.isEmpty
+        case .error, .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber,
+            .verbatim:
             false
         }
     }

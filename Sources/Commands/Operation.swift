@@ -126,7 +126,12 @@ public enum Operation: Sendable, Equatable {
             case .set(let value):
                 try input.checkSize(value.count)
                 return Outcome(.ok, .assign(value, deadline: .remove))
-            case .command(let command): return try command.body.evaluate(input)
+            case .command(let command):
+                let outcome = try command.body.evaluate(input)
+                if let mutation = outcome.mutation, mutation.writesCollection {
+                    try input.checkBounds(ofCollectionAfter: mutation)
+                }
+                return outcome
             }
         } catch {
             return Outcome(.error(error.text))

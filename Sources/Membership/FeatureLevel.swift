@@ -11,11 +11,13 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let initial = FeatureLevel(rawValue: 1)
     /// Release 0.2.0: the topology has sections (see `TopologySection`).
     public static let topologySections = FeatureLevel(rawValue: 2)
+    /// Hashes, sets, sorted sets, lists and HyperLogLogs: their records and their commands.
+    public static let collections = FeatureLevel(rawValue: 3)
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
     /// The highest level that this build supports.
-    public static let highest = topologySections
+    public static let highest = collections
     public static let supported = lowest...highest
 
     public let rawValue: UInt8

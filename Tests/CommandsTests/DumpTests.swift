@@ -1,5 +1,6 @@
 import MartletEssentials
 import MartletObjects
+import MartletRDB
 import MartletRESP
 import Testing
 
@@ -60,9 +61,9 @@ import Testing
         }
     }
 
-    @Test func `dumps of each Redis up to the one that the server says it is are taken`() {
+    @Test func `dumps of known Redis and Valkey versions are accepted`() {
         let wrong = Reply.error("ERR DUMP payload version or checksum are wrong")
-        for (version, reply) in [(9, Reply.ok), (11, .ok), (12, wrong)] {
+        for (version, reply) in [(9, Reply.ok), (11, .ok), (12, .ok), (80, .ok), (40, wrong)] {
             var payload = Array(dump(Array("hello".utf8)).dropLast(10))
             payload.appendLittleEndian(UInt16(version))
             payload.appendLittleEndian(CRC64.checksum(payload, in: 0..<payload.count))

@@ -1,14 +1,16 @@
+import MartletCausality
 import MartletCommands
 import MartletEssentials
 import MartletObjects
 import MartletRESP
 
-/// The simplest store that the evaluator can run on: a dictionary, one copy, no causality.
+/// The simplest store that the evaluator can run on: one replica of each key, and one writer.
 struct ModelStore {
     /// Small, so that tests reach it.
     static let valueSizeMax = 1 << 20
 
-    private var views: [[UInt8]: StringView] = [:]
+    private var objects: [[UInt8]: Object] = [:]
+    private var requestCount: UInt64 = 0
     var nowMs: UInt64
 
     init(nowMs: UInt64) { self.nowMs = nowMs }
@@ -31,45 +33,32 @@ struct ModelStore {
         }
     }
 
+    /// Runs a command whose arguments are separated by spaces.
+    @discardableResult
+    mutating func run(line: String) -> Reply {
+        run(line.split(separator: " ").map { Array($0.utf8) })
+    }
+
     mutating func run(_ request: KeyRequest) -> Reply {
+        requestCount += 1
+        // Like a forwarded request, it is parsed again from its arguments.
+        guard case .key(let request) = Invocation.interpret(arguments: request.arguments) else {
+            return .error("ERR the request cannot be forwarded")
+        }
+        var object = objects.removeValue(forKey: request.key) ?? Object()
         let outcome = request.operation.evaluate(
-            current: view(request.key), nowMs: nowMs, valueSizeMax: Self.valueSizeMax)
-        if let mutation = outcome.mutation { apply(mutation, request.key) }
+            EvaluationInput(
+                object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax, randomSeed: requestCount))
+        if let mutation = outcome.mutation {
+            let actor = Actor(rawValue: 1 << 48)
+            let dot = Dot(actor: actor, counter: object.context.highestCounter(of: actor) + 1)
+            let stamp = max(
+                Timestamp(wallMs: nowMs), Timestamp(rawValue: object.latestStamp.rawValue + 1))
+            object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
+        }
+        objects[request.key] = object
         return outcome.reply
     }
 
-    func view(_ key: [UInt8]) -> StringView? {
-        guard let view = views[key] else { return nil }
-        if let deadlineMs = view.deadlineMs, deadlineMs <= nowMs { return nil }
-        return view
-    }
-
-    private mutating func apply(_ mutation: Mutation, _ key: [UInt8]) {
-        let old = view(key)
-        switch mutation {
-        case .assign(let bytes, let change):
-            views[key] = StringView(bytes: bytes, deadlineMs: deadline(change, old))
-        case .increment(let amount):
-            let sum = old.flatMap { Int64(decimal: $0.bytes) } ?? 0
-            views[key] = StringView(
-                bytes: [UInt8](decimal: sum + amount), deadlineMs: old?.deadlineMs)
-        case .incrementDecimal(let amount):
-            let value = old.flatMap { try? FixedDecimal(parsing: $0.bytes) } ?? .zero
-            let sum = value.adding(amount) ?? .zero
-            views[key] = StringView(bytes: sum.text, deadlineMs: old?.deadlineMs)
-        case .setDeadline(let change):
-            views[key] = old.map {
-                StringView(bytes: $0.bytes, deadlineMs: deadline(change, old))
-            }
-        case .delete: views[key] = nil
-        }
-    }
-
-    private func deadline(_ change: DeadlineChange, _ old: StringView?) -> UInt64? {
-        switch change {
-        case .keep: old?.deadlineMs
-        case .remove: nil
-        case .set(let deadlineMs): deadlineMs
-        }
-    }
+    func value(_ key: String) -> Value? { objects[Array(key.utf8)]?.view(nowMs: nowMs)?.value }
 }

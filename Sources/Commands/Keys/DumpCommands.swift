@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletObjects
+internal import MartletRDB
 internal import MartletRESP
 
 /// `DUMP` and `RESTORE`: a value in Redis' serialization format.
@@ -38,9 +39,6 @@ enum DumpCommands {
             run: .key(restore)),
     ]
 
-    /// The workload of one byte of a compressed payload, which can expand to many.
-    private static let restoringCost = 128
-
     private struct RestoreRequest {
         let payload: [UInt8]
         /// Milliseconds; 0 for none, nil if the argument was not an integer.
@@ -51,9 +49,8 @@ enum DumpCommands {
 
     private static func dump(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: Workload(perValueByte: Operation.storingCost)) {
-            input throws(CommandFailure) in
-            guard let current = try input.string() else { return Outcome(.null) }
-            return Outcome(.bulk(Dump.encode(current.bytes)))
+            input in
+            Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
         }
     }
 
@@ -61,8 +58,7 @@ enum DumpCommands {
         let request = try parseRestore(arguments)
         let size = request.payload.count
         return KeyOperation(
-            .readModifyWrite, payloadSize: size, workload: Workload(fixed: restoringCost * size),
-            traits: .mayKeepValue
+            .readModifyWrite, payloadSize: size, workload: .restores(size), traits: .mayKeepValue
         ) { input throws(CommandFailure) in
             try evaluate(request, input)
         }
@@ -110,13 +106,12 @@ enum DumpCommands {
         guard timeToLive >= 0 else {
             throw CommandFailure("ERR Invalid TTL value, must be >= 0")
         }
-        let value = try Dump.decode(request.payload, valueSizeMax: input.valueSizeMax)
-        guard timeToLive > 0 else { return Outcome(.ok, .assign(value, deadline: .remove)) }
+        let value = try Value(payload: request.payload, sizeMax: input.valueSizeMax)
+        guard timeToLive > 0 else {
+            return Outcome(.ok, input.replacement(by: value, expiryMs: nil))
+        }
         let base = request.isAbsolute ? 0 : Int64(clamping: input.nowMs)
         let (expiryMs, overflow) = timeToLive.addingReportingOverflow(base)
-        guard !overflow, expiryMs > Int64(clamping: input.nowMs) else {
-            return Outcome(.ok, input.exists ? .delete : nil)
-        }
-        return Outcome(.ok, .assign(value, deadline: .set(UInt64(expiryMs))))
+        return Outcome(.ok, input.replacement(by: value, expiryMs: overflow ? 0 : UInt64(expiryMs)))
     }
 }

@@ -6,7 +6,7 @@ internal import MartletRESP
 enum KeyCommands {
     static let all: [CommandSpec] = [
         own, ExpiryCommands.all, ScanSpecs.all, RenameCommands.all, ObjectCommands.all,
-        DumpCommands.all,
+        DumpCommands.all, ValueTransfer.all,
     ].flatMap { $0 }
 
     private static let own: [CommandSpec] = [
@@ -89,7 +89,7 @@ enum KeyCommands {
 
     private static func typeName(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: .constant, traits: .noAccess) { input in
-            Outcome(.simple(input.exists ? "string" : "none"))
+            Outcome(.simple(input.contents?.typeName ?? "none"))
         }
     }
 

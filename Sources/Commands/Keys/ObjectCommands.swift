@@ -69,12 +69,33 @@ enum ObjectCommands {
 
     /// The encoding that Redis would choose for a newly set value.
     private static func encoding(_: ArgumentList) -> KeyOperation {
-        inspection { input throws(CommandFailure) in
-            let bytes = try input.string()?.bytes ?? []
-            if Int64(decimal: bytes) != nil { return Outcome(.bulk("int")) }
+        inspection { input in Outcome(input.contents.map { .bulk(encoding(of: $0)) } ?? .null) }
+    }
+
+    /// By the default thresholds of Redis 7.0.
+    private static func encoding(of contents: KeyView.Contents) -> String {
+        let (listpackCountMax, listpackElementSizeMax) = (128, 64)
+        switch contents {
+        case .string(let bytes):
+            if Int64(decimal: bytes) != nil { return "int" }
             // Redis embeds a string that fits one cache line together with its headers.
-            let name: String = bytes.count <= 44 ? "embstr" : "raw"
-            return Outcome(.bulk(name))
+            return bytes.count <= 44 ? "embstr" : "raw"
+        case .hash(let hash):
+            let isCompact =
+                hash.count <= 4 * listpackCountMax
+                && (0..<hash.count).lazy.map(hash.field(at:)).allSatisfy {
+                    max($0.name.count, $0.value.count) <= listpackElementSizeMax
+                }
+            return isCompact ? "listpack" : "hashtable"
+        case .set(let set): return set.isSmallIntegerSet ? "intset" : "hashtable"
+        case .sortedSet(let set):
+            let isCompact =
+                set.count <= listpackCountMax
+                && set.members(in: 0..<set.count).allSatisfy {
+                    $0.member.count <= listpackElementSizeMax
+                }
+            return isCompact ? "listpack" : "skiplist"
+        case .list: return "quicklist"
         }
     }
 

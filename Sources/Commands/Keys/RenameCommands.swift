@@ -1,8 +1,6 @@
-internal import MartletEssentials
-internal import MartletObjects
 internal import MartletRESP
 
-/// Commands that move or copy a value to another key, and the internal commands that they send.
+/// Commands that move or copy a value to another key.
 enum RenameCommands {
     static let all: [CommandSpec] = [
         CommandSpec(
@@ -41,43 +39,7 @@ enum RenameCommands {
                 """,
             summary: "Copy a key",
             run: .plan(KeyCopy.init(copy:))),
-        CommandSpec(
-            "martlet.read", arity: 2, group: .martlet, since: "0.1.0",
-            flags: [.readonly, .fast], categories: [.read],
-            keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly, .access])],
-            summary: "Get a key's value and its expiry",
-            isInternal: true,
-            run: .key(readEntry)),
-        CommandSpec(
-            "martlet.del", arity: 4, group: .martlet, since: "0.1.0",
-            flags: [.write, .fast], categories: [.write],
-            keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .delete])],
-            summary: "Delete a key if its value and expiry still are those given",
-            isInternal: true,
-            run: .key(deleteUnchanged)),
     ]
-
-    /// Replies with the value and its expiry time (-1 for none), or null.
-    private static func readEntry(_: ArgumentList) -> KeyOperation {
-        KeyOperation(.read) { input throws(CommandFailure) in
-            guard let current = try input.string() else { return Outcome(.null) }
-            let expiryMs = input.expiryMs.map { Int64(clamping: $0) } ?? -1
-            return Outcome(.array([.bulk(current.bytes), .integer(expiryMs)]))
-        }
-    }
-
-    private static func deleteUnchanged(_ arguments: ArgumentList) throws(CommandFailure)
-        -> KeyOperation
-    {
-        let expiryMs = try arguments.requiredInteger(3)
-        let expected = StringView(
-            bytes: arguments.argument(2), deadlineMs: expiryMs < 0 ? nil : UInt64(expiryMs))
-        return KeyOperation(.readModifyWrite, workload: .readsValue) {
-            input throws(CommandFailure) in
-            guard try input.string() == expected else { return Outcome(.integer(0)) }
-            return Outcome(.integer(1), .delete)
-        }
-    }
 }
 
 /// Moves or copies a value and its TTL to another key.
@@ -89,8 +51,7 @@ private struct KeyCopy: MultiKeyCommand {
 
     private enum Stage: Sendable {
         case new, reading, deleting
-        /// With the arguments of `martlet.del`: the value and the expiry time that were read.
-        case writing(entry: [[UInt8]])
+        case writing(ValueTransfer.Snapshot)
     }
 
     private let command: Command
@@ -147,29 +108,23 @@ private struct KeyCopy: MultiKeyCommand {
             stage = .reading
             return .each([source], Operation("martlet.read"))
         case .reading: return writeDestination(replies[0])
-        case .writing(let entry):
+        case .writing(let snapshot):
             guard replies[0] != .null else { return .finished(.integer(0)) }
             if command == .copy { return .finished(.integer(1)) }
             stage = .deleting
-            return .each([source], Operation("martlet.del", arguments: entry))
+            return .each([source], snapshot.deleteIfUnchanged)
         case .deleting: return .finished(command == .rename ? .ok : .integer(1))
         }
     }
 
     private mutating func writeDestination(_ entry: Reply) -> MultiKeyPlan.Step {
-        guard case .array(let parts) = entry, parts.count == 2, case .bulk(let bytes) = parts[0],
-            case .integer(let expiryMs) = parts[1]
-        else {
+        guard let snapshot = ValueTransfer.Snapshot(entry) else {
             return .finished(command == .copy ? .integer(0) : .error("ERR no such key"))
         }
         if source == destination {
             return .finished(command == .rename ? .ok : .integer(0))
         }
-        let time = [UInt8](decimal: expiryMs)
-        stage = .writing(entry: [bytes, time])
-        var arguments = [bytes]
-        if !replaces { arguments.append(Array("NX".utf8)) }
-        if expiryMs >= 0 { arguments += [Array("PXAT".utf8), time] }
-        return .each([destination], Operation("SET", arguments: arguments))
+        stage = .writing(snapshot)
+        return .each([destination], snapshot.write(replacing: replaces))
     }
 }

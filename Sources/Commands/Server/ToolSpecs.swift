@@ -170,7 +170,7 @@ enum ToolSpecs {
             ]),
     ]
 
-    /// `SAMPLES` is accepted and ignored: a string has no elements to sample.
+    /// `SAMPLES` is accepted and ignored: the size is known without sampling.
     private static func memoryUsage(_ arguments: ArgumentList) throws(CommandFailure)
         -> KeyOperation
     {
@@ -179,10 +179,9 @@ enum ToolSpecs {
                 try arguments.requiredInteger(4) >= 0
             else { throw .syntax }
         }
-        return ObjectCommands.inspection { input throws(CommandFailure) in
+        return ObjectCommands.inspection { input in
             // The value, plus an overhead that is about the same for every key.
-            let size = try input.string()?.bytes.count ?? 0
-            return Outcome(.integer(Int64(size + 64)))
+            Outcome(.integer(Int64(input.size + 64)))
         }
     }
 }

@@ -42,6 +42,7 @@ private struct MultiGet: MultiKeyCommand {
     init(_ arguments: any RequestArguments) { keys = KeyBatches(arguments, from: 1) }
 
     var runsAlone: Bool { false }
+    var wrongTypeReply: Reply? { .null }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         values += replies

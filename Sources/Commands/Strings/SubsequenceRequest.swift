@@ -51,6 +51,8 @@ struct SubsequenceRequest: MultiKeyCommand {
         }
     }
 
+    var wrongTypeReply: Reply? { .error("ERR The specified keys must contain string values") }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         if table == nil, replies.isEmpty { return .each([left, right], .get) }
         if table != nil {

@@ -21,6 +21,9 @@ public struct CommandSpec: Sendable {
     public internal(set) var subcommands: [CommandSpec]
     /// Whether only nodes send it. Clients can neither run nor list it.
     let isInternal: Bool
+    /// Whether it is refused until the cluster has the feature level of collections. The groups of
+    /// the collection types imply it.
+    public let needsCollections: Bool
     let implementation: CommandImplementation
 
     init(
@@ -28,7 +31,8 @@ public struct CommandSpec: Sendable {
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
         tips: [String] = [], complexity: String = "", summary: String,
         deprecation: Deprecation? = nil, subcommands: [CommandSpec] = [],
-        isInternal: Bool = false, run implementation: CommandImplementation = .session
+        isInternal: Bool = false, needsCollections: Bool = false,
+        run implementation: CommandImplementation = .session
     ) {
         self.name = name
         self.arity = arity
@@ -43,6 +47,8 @@ public struct CommandSpec: Sendable {
         self.deprecation = deprecation
         self.subcommands = subcommands
         self.isInternal = isInternal
+        self.needsCollections =
+            needsCollections || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo].contains(group)
         self.implementation = implementation
     }
 

@@ -21,8 +21,8 @@ extension CommandTable {
     }
 
     private static func info(_ spec: CommandSpec) -> Reply {
-        let first = spec.keys.first { !$0.isCounted }
-        let last = spec.keys.last { !$0.isCounted }
+        let first = spec.keys.first(where: \.isFixed)
+        let last = spec.keys.last(where: \.isFixed)
         return .array([
             .bulk(spec.name),
             .integer(Int64(spec.arity)),
@@ -54,18 +54,21 @@ extension CommandTable {
                 .bulk("lastkey"), .integer(Int64(keys.last)),
                 .bulk("keystep"), .integer(Int64(keys.step)), .bulk("limit"), .integer(0),
             ]
-        let type: String = keys.isCounted ? "keynum" : "range"
-        let start = Int64(keys.isCounted ? keys.first - 1 : keys.first)
+        func step(_ type: String, _ spec: [Reply]) -> Reply {
+            .map([.bulk("type"), .bulk(type), .bulk("spec"), .map(spec)])
+        }
+        let start = Reply.integer(Int64(keys.isCounted ? keys.first - 1 : keys.first))
+        var begin = step("index", [.bulk("index"), start])
+        var find = step(keys.isCounted ? "keynum" : "range", search)
+        if let keyword = keys.search?.keyword {
+            begin = step("keyword", [.bulk("keyword"), .bulk(keyword), .bulk("startfrom"), start])
+        } else if keys.search != nil {
+            (begin, find) = (step("unknown", []), step("unknown", []))
+        }
         return .map(
             notes + [
                 .bulk("flags"), .set(statuses(keys.access.rawValue, KeyAccess.names)),
-                .bulk("begin_search"),
-                .map([
-                    .bulk("type"), .bulk("index"),
-                    .bulk("spec"), .map([.bulk("index"), .integer(start)]),
-                ]),
-                .bulk("find_keys"),
-                .map([.bulk("type"), .bulk(type), .bulk("spec"), .map(search)]),
+                .bulk("begin_search"), begin, .bulk("find_keys"), find,
             ])
     }
 

@@ -11,13 +11,22 @@ public struct KeySpec: Sendable {
         let absent: KeyAccess
     }
 
-    /// The index of the first key.
+    /// A key whose position depends on the command's options.
+    struct Search: Sendable {
+        /// The option before the key, for `COMMAND INFO`; nil where Redis says "unknown".
+        let keyword: String?
+        /// The key's index, given the index of the command's name; nil if there is no such key.
+        let find: @Sendable (any RequestArguments, Int) -> Int?
+    }
+
+    /// The index of the first key, or where the search for it starts.
     let first: Int
     /// The index of the last key relative to the first; negative counts from the last argument.
     let last: Int
     let step: Int
     /// Whether the argument before the first key is the number of keys, as in `ZUNION`.
     private(set) var isCounted = false
+    private(set) var search: Search?
     let access: KeyAccess
     let conditional: ConditionalAccess?
     /// Redis' remark in `COMMAND INFO`.
@@ -41,10 +50,23 @@ public struct KeySpec: Sendable {
         isCounted = true
     }
 
+    /// A key that follows an option. Access control relies on `find`, so it must skip the arguments
+    /// of other options exactly as the command's parser does.
+    init(
+        after keyword: String?, from first: Int = 0, _ access: KeyAccess, notes: String? = nil,
+        find: @escaping @Sendable (any RequestArguments, _ start: Int) -> Int?
+    ) {
+        self.init(from: first, last: 0, step: 1, access, notes: notes)
+        search = Search(keyword: keyword, find: find)
+    }
+
+    /// Whether the keys are at the same indices in every request.
+    var isFixed: Bool { !isCounted && search == nil }
+
     /// The indices of the keys of the command whose name is the argument at `start`.
     func indices(in arguments: some RequestArguments, at start: Int = 0) -> StrideTo<Int> {
-        let from = start + first
         let count = arguments.argumentCount
+        let from = search.map { $0.find(arguments, start) ?? count } ?? start + first
         var end = last >= 0 ? min(count, from + last + 1) : count + last + 1
         if isCounted, from < count {
             end = from + Int(max(0, min(arguments.integer(from - 1) ?? 0, Int64(count - from))))

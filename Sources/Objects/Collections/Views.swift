@@ -16,8 +16,24 @@ public struct KeyView: Sendable {
     public let deadlineMs: UInt64?
 
     /// Copies all elements.
+    public var value: Value { contents.value }
+}
+
+extension KeyView.Contents {
+    /// As `TYPE` replies it.
+    public var typeName: String {
+        switch self {
+        case .string: "string"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .list: "list"
+        }
+    }
+
+    /// Copies all elements.
     public var value: Value {
-        switch contents {
+        switch self {
         case .string(let bytes): .string(bytes)
         case .hash(let hash): .hash(hash.allFields())
         case .set(let set): .set(set.allMembers())

@@ -1,0 +1,4 @@
+/// Commands on geospatial indexes.
+enum GeoCommands {
+    static let all: [CommandSpec] = []
+}

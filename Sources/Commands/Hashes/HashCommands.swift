@@ -1,0 +1,4 @@
+/// Commands on hashes.
+enum HashCommands {
+    static let all: [CommandSpec] = []
+}

@@ -1,0 +1,4 @@
+/// Commands on HyperLogLogs.
+enum HyperLogLogCommands {
+    static let all: [CommandSpec] = []
+}

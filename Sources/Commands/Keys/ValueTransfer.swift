@@ -1,0 +1,194 @@
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRDB
+internal import MartletRESP
+
+/// The internal commands with which multi-key commands read, write and delete whole values.
+///
+/// A collection travels as a `DUMP` payload, in one argument or reply. It is no larger than the
+/// stored collection, so it fits a peer frame.
+enum ValueTransfer {
+    static let all: [CommandSpec] = [
+        CommandSpec(
+            "martlet.read", arity: 2, group: .martlet, since: "0.1.0",
+            flags: [.readonly, .fast], categories: [.read],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly, .access])],
+            summary: "Get a key's value and its expiry",
+            isInternal: true,
+            run: .key(read)),
+        CommandSpec(
+            "martlet.del", arity: 4, group: .martlet, since: "0.1.0",
+            flags: [.write, .fast], categories: [.write],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .delete])],
+            summary: "Delete a string if its value and expiry still are those given",
+            isInternal: true,
+            run: .key(deleteString)),
+        CommandSpec(
+            "martlet.store", arity: -4, group: .martlet, since: "0.2.0",
+            flags: [.write, .denyoom], categories: [.write],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update])],
+            summary: "Replace a key by a collection",
+            isInternal: true, needsCollections: true,
+            run: .key(store)),
+        CommandSpec(
+            "martlet.drop", arity: 4, group: .martlet, since: "0.2.0",
+            flags: [.write], categories: [.write],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .delete])],
+            summary: "Delete a collection if its elements and expiry still are those given",
+            isInternal: true, needsCollections: true,
+            run: .key(deleteCollection)),
+    ]
+
+    /// A value as `martlet.read` returned it.
+    struct Snapshot: Sendable {
+        /// The string, or the collection's payload.
+        let bytes: [UInt8]
+        let isCollection: Bool
+        /// -1 for none.
+        private let expiryMs: Int64
+
+        /// Nil if the key does not exist.
+        init?(_ reply: Reply) {
+            guard case .array(let parts) = reply, parts.count >= 2, case .bulk(let bytes) = parts[0],
+                case .integer(let expiryMs) = parts[1]
+            else { return nil }
+            self.bytes = bytes
+            self.expiryMs = expiryMs
+            isCollection = parts.count > 2
+        }
+
+        func value() throws(CommandFailure) -> Value {
+            isCollection ? try Value(payload: bytes, sizeMax: Object.payloadSizeMax) : .string(bytes)
+        }
+
+        /// Writes the value and its TTL to another key. Replies OK, or null if the key exists and
+        /// may not be replaced.
+        func write(replacing replaces: Bool) -> Operation {
+            let condition = replaces ? [] : [Array("NX".utf8)]
+            let time = [UInt8](decimal: expiryMs)
+            if isCollection {
+                return Operation("martlet.store", arguments: [bytes, time] + condition)
+            }
+            let expiry = expiryMs >= 0 ? [Array("PXAT".utf8), time] : []
+            return Operation("SET", arguments: [bytes] + condition + expiry)
+        }
+
+        /// Deletes the key that the value was read from, unless it has changed since.
+        var deleteIfUnchanged: Operation {
+            Operation(
+                isCollection ? "martlet.drop" : "martlet.del",
+                arguments: [bytes, [UInt8](decimal: expiryMs)])
+        }
+    }
+
+    /// Replies with the value, its expiry time (-1 for none) and, for a collection only, a 1.
+    private static func read(_: ArgumentList) -> KeyOperation {
+        KeyOperation(.read) { input in
+            guard let contents = input.contents else { return Outcome(.null) }
+            let expiry = Reply.integer(input.expiryMs.map { Int64(clamping: $0) } ?? -1)
+            if case .string(let bytes) = contents { return Outcome(.array([.bulk(bytes), expiry])) }
+            return Outcome(.array([.bulk(DumpPayload.encode(contents.value)), expiry, .integer(1)]))
+        }
+    }
+
+    private static func expiryMs(_ arguments: ArgumentList) throws(CommandFailure) -> UInt64? {
+        UInt64(exactly: try arguments.requiredInteger(3))
+    }
+
+    private static func deleteString(_ arguments: ArgumentList) throws(CommandFailure)
+        -> KeyOperation
+    {
+        let (expected, expiryMs) = (arguments.argument(2), try expiryMs(arguments))
+        return KeyOperation(.readModifyWrite, workload: .readsValue) { input in
+            guard case .string(expected) = input.contents, input.expiryMs == expiryMs else {
+                return Outcome(.integer(0))
+            }
+            return Outcome(.integer(1), .delete)
+        }
+    }
+
+    private static func deleteCollection(_ arguments: ArgumentList) throws(CommandFailure)
+        -> KeyOperation
+    {
+        let (payload, expiryMs) = (arguments.argument(2), try expiryMs(arguments))
+        return KeyOperation(.readModifyWrite, workload: .readsValue) {
+            input throws(CommandFailure) in
+            let expected = try Value(payload: payload, sizeMax: Object.payloadSizeMax)
+            guard input.contents?.value == expected.live(nowMs: input.nowMs),
+                input.expiryMs == expiryMs
+            else { return Outcome(.integer(0)) }
+            return Outcome(.integer(1), .delete)
+        }
+    }
+
+    private static func store(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
+        let (payload, expiryMs) = (arguments.argument(2), try expiryMs(arguments))
+        let replaces = arguments.argumentCount == 4
+        guard replaces || arguments.keyword(4) == .nx else { throw .syntax }
+        return KeyOperation(
+            .readModifyWrite, payloadSize: payload.count, workload: .restores(payload.count)
+        ) { input throws(CommandFailure) in
+            guard replaces || !input.exists else { return Outcome(.null) }
+            let value = try Value(payload: payload, sizeMax: input.valueSizeMax)
+            return Outcome(.ok, input.replacement(by: value, expiryMs: expiryMs))
+        }
+    }
+}
+
+extension Operation {
+    /// Replaces a key of any type by `value`, without a TTL; an empty collection deletes the key.
+    /// The elements of a set, a sorted set or a hash must be distinct.
+    static func store(_ value: Value) -> Operation {
+        if case .string(let bytes) = value { return .set(bytes) }
+        guard !value.isEmptyCollection else { return Operation("DEL") }
+        return Operation(
+            "martlet.store", arguments: [DumpPayload.encode(value), [UInt8](decimal: -1)])
+    }
+}
+
+extension EvaluationInput {
+    /// The write that replaces the key by `value`, of which nothing may be left by now.
+    func replacement(by value: Value, expiryMs: UInt64?) -> Mutation? {
+        let value = value.live(nowMs: nowMs)
+        guard !value.isEmptyCollection, expiryMs ?? .max > nowMs else {
+            return exists ? .delete : nil
+        }
+        guard case .string(let bytes) = value else { return .replace(value, deadlineMs: expiryMs) }
+        return .assign(bytes, deadline: expiryMs.map { .set($0) } ?? .remove)
+    }
+}
+
+extension Value {
+    /// Decodes a `DUMP` payload, with Redis' errors.
+    init(payload: [UInt8], sizeMax: Int) throws(CommandFailure) {
+        do {
+            self = try DumpPayload.decode(payload, sizeMax: sizeMax)
+        } catch {
+            switch error {
+            case .versionOrChecksum:
+                throw CommandFailure("ERR DUMP payload version or checksum are wrong")
+            case .badFormat: throw CommandFailure("ERR Bad data format")
+            // A payload begins with its type, which is 0 for a string.
+            case .tooLarge where payload.first == 0: throw .tooLarge
+            case .tooLarge: throw .collectionTooLarge(sizeMax: sizeMax)
+            case .unsupported(let type):
+                throw CommandFailure("ERR Bad data format: \(type) is not supported")
+            }
+        }
+    }
+
+    fileprivate var isEmptyCollection: Bool {
+        switch self {
+        case .string: false
+        case .hash(let fields): fields.isEmpty
+        case .set(let members), .list(let members): members.isEmpty
+        case .sortedSet(let members): members.isEmpty
+        }
+    }
+
+    /// Without the hash fields that have expired.
+    fileprivate func live(nowMs: UInt64) -> Value {
+        guard case .hash(let fields) = self else { return self }
+        return .hash(fields.filter { $0.deadlineMs ?? .max > nowMs })
+    }
+}

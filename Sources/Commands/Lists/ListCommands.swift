@@ -1,0 +1,4 @@
+/// Commands on lists.
+enum ListCommands {
+    static let all: [CommandSpec] = []
+}

@@ -1,0 +1,4 @@
+/// Commands on sets.
+enum SetCommands {
+    static let all: [CommandSpec] = []
+}

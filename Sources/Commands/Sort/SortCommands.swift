@@ -1,0 +1,4 @@
+/// `SORT` and `SORT_RO`.
+enum SortCommands {
+    static let all: [CommandSpec] = []
+}

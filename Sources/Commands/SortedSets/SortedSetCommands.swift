@@ -1,0 +1,4 @@
+/// Commands on sorted sets.
+enum SortedSetCommands {
+    static let all: [CommandSpec] = []
+}
