@@ -216,6 +216,7 @@ let package = Package(
             "martlet-sim",
             ["Essentials", "MartletBuild", "Membership", "Placement", "Platform", "Simulator"]),
 
+        support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
         tests("EssentialsTests", ["Essentials", "Hashing"]),
@@ -254,7 +255,8 @@ let package = Package(
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
-            "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
+            "StorageTests",
+            ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(
@@ -268,7 +270,7 @@ let package = Package(
             [
                 "Admin", "Causality", "Commands", "Consensus", "Engine", "Essentials", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
-                "Server", "Settings", "Storage", "TestSupport",
+                "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),
         tests(
             "MartletClientTests",

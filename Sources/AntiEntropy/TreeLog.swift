@@ -7,30 +7,25 @@ public import MartletPlacement
 //     key    u16 the loop that wrote it, u64 a number that grows (big endian); before both, for
 //            trees of only some keys, u16 0xFFFE and u64 the id of their share
 //     value  parts, each beginning with its kind:
-//       1 leaves  varint count; each u32 segment (little endian), counted over the whole ring,
-//                 u64 marks (little endian), varint keys, varint tombstones among them: what they
-//                 are from then on
-//       2 tree    u16 partition (little endian), u8 whether it is known, varint its cut in ms since
-//                 1970 (see SumTree), varint count of leaves
-//                 that are not zero; each varint segment of the partition, u64 marks (little
-//                 endian), varint keys, varint tombstones. All others are zero
+//       1, 2      reserved
 //       3 cut     u16 partition (little endian), varint its cut
-//       4 leaves  as 1, with u16 partition and u16 leaf (both little endian) for the segment: one
-//                 of the scale that the partition's tree has had since it was last written
-//       5 tree    as 2, with u8 its scale after the partition
+//       4 leaves  varint count; each u16 partition and u16 leaf (both little endian), u64 marks
+//                 (little endian), varint keys, varint tombstones among them: what they are from
+//                 then on. The leaf is one of the scale that the partition's tree has had since it
+//                 was last written
+//       5 tree    u16 partition (little endian), u8 its scale, u8 whether it is known, varint its
+//                 cut in ms since 1970 (see SumTree), varint count of leaves that are not zero;
+//                 each varint segment of the partition, u64 marks (little endian), varint keys,
+//                 varint tombstones. All others are zero
 //
 // Partitions stand there by their names (`PartitionName`): what was written before a split is read
 // as what it says of the parts.
-//
-// 1 and 2, which know no scale, are read, and not written any more.
 //
 // Only what a loop wrote last counts, so its log is read in its order. A partition has one loop in
 // a run of a node; a start sums up what it finds and begins the log anew.
 
 /// Names and contents of the records that keep trees.
 public enum TreeLog {
-    private static let segmentsKind: UInt8 = 1
-    private static let coarseTreeKind: UInt8 = 2
     private static let cutKind: UInt8 = 3
     private static let leavesKind: UInt8 = 4
     private static let treeKind: UInt8 = 5
@@ -126,18 +121,9 @@ public enum TreeLog {
     public static func apply(
         _ value: [UInt8], to trees: inout [SumTree], _ partitioning: Partitioning
     ) throws(DecodingError) {
-        let each = Segments.count(of: partitioning)
         var reader = ByteReader(value)
         while reader.remaining > 0 {
             switch try reader.readByte() {
-            case segmentsKind:
-                for _ in 0..<(try reader.readCount()) {
-                    let segment = Int(try reader.readLittleEndian(UInt32.self))
-                    let sum = try readSum(&reader)
-                    guard segment < each * partitioning.count, trees[segment / each].scale == 0
-                    else { throw .invalid("segment") }
-                    trees[segment / each].set(sum, of: segment % each, of: each)
-                }
             case leavesKind:
                 for _ in 0..<(try reader.readCount()) {
                     let parts = try readParts(&reader, partitioning)
@@ -147,9 +133,9 @@ public enum TreeLog {
                     guard leaf < count * parts.count else { throw .invalid("leaf") }
                     trees[parts[leaf / count]].set(sum, of: leaf % count, of: count)
                 }
-            case let kind where kind == coarseTreeKind || kind == treeKind:
+            case treeKind:
                 let parts = try readParts(&reader, partitioning)
-                let scale = kind == treeKind ? Int(try reader.readByte()) : 0
+                let scale = Int(try reader.readByte())
                 let earlier = Partitioning(count: partitioning.count / parts.count)
                 guard scale <= Segments.scaleMax(of: earlier) else { throw .invalid("scale") }
                 let tree = try readTree(&reader, earlier, scale: scale)

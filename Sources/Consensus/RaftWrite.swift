@@ -52,15 +52,6 @@ public struct RaftStored: Hashable, Sendable {
         ballot: Ballot(),
         snapshot: RaftSnapshot(position: .start, electorate: .none, state: []))
 
-    /// Decides alone, over a history of `index` steps that ended in `state`.
-    public static func sole(_ voter: NodeNumber, index: UInt64, state: [UInt8]) -> RaftStored {
-        RaftStored(
-            ballot: Ballot(),
-            snapshot: RaftSnapshot(
-                position: LogPosition(index: index, term: 0),
-                electorate: Electorate(voters: [voter]), state: state))
-    }
-
     /// What was found on a disk. Throws where the log has a gap, or ends before the snapshot: a
     /// node that went on with that could elect a leader that lacks what was committed.
     public init(

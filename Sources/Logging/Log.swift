@@ -9,25 +9,12 @@ internal import Synchronization
 /// `LogSink`. Passwords are of type `Secret`, which does not tell.
 public struct Log: Sendable {
     private let core: Core
-    /// Fields that every line of this log has.
-    private let context: [(name: String, value: LogValue)]
 
     public init(
         level: LogLevel = .info, format: LogFormat = .logfmt,
         sink: any LogSink = StandardErrorSink()
     ) {
         core = Core(level: level, format: format, sink: sink)
-        context = []
-    }
-
-    private init(core: Core, context: [(name: String, value: LogValue)]) {
-        self.core = core
-        self.context = context
-    }
-
-    /// The same log with further fields in every line, such as the part of the server it is for.
-    public func with(_ fields: LogFields) -> Log {
-        Log(core: core, context: context + fields.map { (name: $0.key, value: $0.value) })
     }
 
     /// Takes over level and format: at the start, and after CONFIG SET.
@@ -67,7 +54,7 @@ public struct Log: Sendable {
     ) {
         guard core.isEnabled(level) else { return }
         core.write(
-            level, message(), context + fields().map { (name: $0.key, value: $0.value) })
+            level, message(), fields().map { (name: $0.key, value: $0.value) })
     }
 
     /// Lines that were not written since the start because the reader was behind.

@@ -28,8 +28,7 @@ internal import MartletPlacement
 //     version 10: sections (see TopologySection.swift)
 //
 // A topology is written as the oldest version that has room for it, so that members of the releases
-// before read it as long as they can. Version 1 has after n the number (2, big-endian) of the
-// member that decided alone about changes, and is only read.
+// before read it as long as they can. Version 1 is reserved.
 //
 // New fields are added as sections. A reader accepts every version up to its own and uses defaults
 // for the fields that an older one lacks. It rejects newer versions.
@@ -44,17 +43,6 @@ extension Topology {
     private static let versionWithoutFences: UInt8 = 4
     private static let versionWithoutLost: UInt8 = 3
     private static let versionWithoutKeyspaces: UInt8 = 2
-
-    /// The member that decided alone about changes, as written by the first release; nil in what
-    /// later ones write.
-    ///
-    /// - Parameter bytes: an encoded topology.
-    public static func soleAuthority(in bytes: [UInt8]) throws(DecodingError) -> NodeNumber? {
-        var reader = ByteReader(bytes)
-        guard try reader.readByte() == 1 else { return nil }
-        try reader.skip(16 + 8 + 1)
-        return NodeNumber(rawValue: try reader.readBigEndian())
-    }
 
     public func encode(into bytes: inout [UInt8]) {
         let lost = members.filter(\.isLost)
@@ -112,11 +100,12 @@ extension Topology {
     /// Reads a topology and checks its invariants.
     public init(from reader: inout ByteReader) throws(DecodingError) {
         let version = try reader.readByte()
-        guard (1...Self.version).contains(version) else { throw .unknownVersion(version) }
+        guard (Self.versionWithoutKeyspaces...Self.version).contains(version) else {
+            throw .unknownVersion(version)
+        }
         let clusterID = try UniqueID(from: &reader)
         let epoch = try reader.readBigEndian(UInt64.self)
         let n = Int(try reader.readByte())
-        if version == 1 { try reader.skip(2) }
         let nextNumber = NodeNumber(rawValue: try reader.readBigEndian())
         let flushStamp = try reader.readBigEndian(UInt64.self)
         let count = try reader.readCount(max: Self.membersMax)

@@ -24,11 +24,6 @@ public enum FileSystem {
 
     public static func exists(_ path: String) -> Bool { unsafe access(path, F_OK) == 0 }
 
-    public static func isDirectory(_ path: String) -> Bool {
-        var facts = stat()
-        return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFDIR
-    }
-
     /// Whether `path`, which need not exist yet, lies in a directory or is it, by whatever names.
     public static func isWithin(_ path: String, _ directory: String) -> Bool {
         var wanted = stat()

@@ -19,8 +19,6 @@ public enum PlatformError: Error, Equatable, CustomStringConvertible {
     /// The file, directory or address that may not be used.
     case permissionDenied(String)
     case notFound(String)
-    /// Another process holds the lock file; its id is 0 where the file does not tell.
-    case locked(path: String, processID: Int32)
     /// Everything else: what was tried, on what, and the system's words for what went wrong.
     case failed(operation: String, subject: String, reason: String)
 
@@ -37,8 +35,6 @@ public enum PlatformError: Error, Equatable, CustomStringConvertible {
         case .timedOut(let address): "\(address): timed out"
         case .permissionDenied(let subject): "\(subject): permission denied"
         case .notFound(let subject): "\(subject): no such file or directory"
-        case .locked(let path, 0): "\(path): locked by another process"
-        case .locked(let path, let processID): "\(path): locked by process \(processID)"
         case .failed(let operation, let subject, let reason):
             "\(subject): \(operation) failed: \(reason)"
         }

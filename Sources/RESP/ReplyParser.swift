@@ -57,9 +57,6 @@ public struct ReplyParser: Sendable {
 
     public init(limits: ReplyLimits = ReplyLimits()) { self.limits = limits }
 
-    /// Whether a reply has begun that did not end yet.
-    public var isInsideReply: Bool { position < buffer.count || !open.isEmpty || bulk != nil }
-
     public mutating func append(_ chunk: Span<UInt8>) {
         guard failure == nil else { return }
         if position > 0, position >= buffer.count - position {

@@ -21,11 +21,4 @@ public struct RequestLimits: Sendable, Equatable {
     public static let commandSizeLimit = 1 << 31
 
     public init() {}
-
-    /// What is known of a client that has not given the password yet.
-    public static var unauthenticated: RequestLimits {
-        var limits = RequestLimits()
-        limits.isRestricted = true
-        return limits
-    }
 }

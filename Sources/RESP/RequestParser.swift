@@ -64,9 +64,6 @@ public struct RequestParser: RequestArguments, Sendable {
     /// Bytes that are not part of a command yet that was taken.
     public var unreadSize: Int { buffer.count - position }
 
-    /// Whether bytes wait that do not make a whole command yet.
-    public var isInsideCommand: Bool { !isComplete && position < buffer.count || wordsMissing > 0 }
-
     // MARK: Receiving
 
     public mutating func append(_ chunk: Span<UInt8>) {

@@ -6,19 +6,19 @@
 /// halved, so what is old fades. 150 bytes, no allocation.
 public struct LatencyTail: Sendable {
     private static let octaveMin = 14
-    private static let octaves = 16
-    private static let bucketsPerOctave = 4
+    static let octaves = 16
+    static let bucketsPerOctave = 4
     /// The percentile rests on the last 5 to 10 of as many: enough to be steady, few enough that a
     /// slow spell is forgotten within seconds.
     private static let windowMax: UInt16 = 1024
     /// Below, one slow answer would be the percentile.
     private static let samplesMin: UInt16 = 64
 
-    private var counts = InlineArray<64, UInt16>(repeating: 0)
-    private var total: UInt16 = 0
+    private(set) var counts = InlineArray<64, UInt16>(repeating: 0)
+    private(set) var total: UInt16 = 0
     /// The percentile's bucket, and how many lie in those above it.
-    private var tail = 0
-    private var above: UInt16 = 0
+    private(set) var tail = 0
+    private(set) var above: UInt16 = 0
 
     public init() {}
 
@@ -66,19 +66,5 @@ public struct LatencyTail: Sendable {
 
     private static func upperBoundNs(of bucket: Int) -> UInt64 {
         UInt64(5 + bucket % 4) << UInt64(octaveMin - 2 + bucket / 4)
-    }
-}
-
-extension LatencyTail {
-    /// Whether what is kept up is what counting anew would find: for tests.
-    var isConsistent: Bool {
-        var over = 0
-        var sum = 0
-        for bucket in 0..<Self.octaves * Self.bucketsPerOctave {
-            sum += Int(counts[bucket])
-            if bucket > tail { over += Int(counts[bucket]) }
-        }
-        let isLowest = tail == 0 || (over + Int(counts[tail])) * 100 > sum
-        return sum == Int(total) && over == Int(above) && over * 100 <= sum && isLowest
     }
 }

@@ -60,9 +60,6 @@ public struct ReplicaPace: Sendable {
         if ns > meanNs { addSample(ns, nowNs: nowNs) }
     }
 
-    /// What was asked will not be answered, for reasons that say nothing about speed.
-    public mutating func forgetOutstanding() { outstanding = 0 }
-
     /// How dear it is to ask this peer: the smaller, the better.
     public func cost(nowNs: UInt64) -> UInt64 { cost(meanNs: meanNs, nowNs: nowNs) }
 

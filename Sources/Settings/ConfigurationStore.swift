@@ -4,7 +4,7 @@ internal import Synchronization
 /// The configuration of a running server, behind CONFIG GET, SET and REWRITE.
 ///
 /// May be used from any thread. Threads that look at settings for every request keep a copy and
-/// take a new one when `generation` has moved, or from `onChange`.
+/// take a new one from `onChange`.
 public final class ConfigurationStore: Sendable {
     private struct State {
         var configuration: Configuration
@@ -28,7 +28,6 @@ public final class ConfigurationStore: Sendable {
     private let change = Mutex(())
     /// Held while the file is written: longer than a loop may wait.
     private let file = Mutex(())
-    private let changes = Atomic(0)
 
     public init(_ configuration: Configuration, path: String? = nil) {
         self.path = path
@@ -43,9 +42,6 @@ public final class ConfigurationStore: Sendable {
     }
 
     public var current: Configuration { state.withLock { $0.configuration } }
-
-    /// Counts the changes: as long as it stays the same, so does the configuration.
-    public var generation: Int { changes.load(ordering: .acquiring) }
 
     /// Calls `observer` after every change, on the thread that made it. It must not change
     /// settings.
@@ -95,7 +91,6 @@ public final class ConfigurationStore: Sendable {
                     state.configuration = changed
                     return state.observers
                 }
-                changes.add(1, ordering: .releasing)
                 for observer in observers { observer(changed) }
                 return .success(())
             } catch {

@@ -17,7 +17,7 @@ public enum FormatVersion {
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.
-    static func check(
+    package static func check(
         _ engine: some StorageEngine, directory: String
     ) throws(StorageError) {
         switch try engine.read(key, from: .meta, mayBlock: true) {

@@ -8,7 +8,7 @@ internal import Synchronization
 ///     file "log-mark" in the directory, rewritten in place, all integers big-endian:
 ///     version (1) = 2, in order (1), boot id (varint length, text),
 ///     files (varint count, each number (8) and size (8)),
-///     manifest (number (8) and size (8); not in version 1), FNV-1a of all before (8)
+///     manifest (number (8) and size (8)), FNV-1a of all before (8)
 ///
 /// On disk. Never reorder or reuse.
 ///
@@ -183,8 +183,7 @@ final class LogMark: Sendable {
     static func decode(_ bytes: [UInt8]) -> Content? {
         var reader = ByteReader(bytes)
         do throws(DecodingError) {
-            let found = try reader.readByte()
-            guard found == 1 || found == version else { return nil }
+            guard try reader.readByte() == version else { return nil }
             var content = Content()
             content.isInOrder = try reader.readByte() == 1
             content.bootID = try reader.readSizedString(max: 64)
@@ -193,11 +192,9 @@ final class LogMark: Sendable {
                 let size = try reader.readBigEndian(UInt64.self)
                 content.files.append(LogFile(number: number, size: size))
             }
-            if found > 1 {
-                let number = try reader.readBigEndian(UInt64.self)
-                let size = try reader.readBigEndian(UInt64.self)
-                if number > 0 { content.manifest = ManifestFile(number: number, size: size) }
-            }
+            let number = try reader.readBigEndian(UInt64.self)
+            let size = try reader.readBigEndian(UInt64.self)
+            if number > 0 { content.manifest = ManifestFile(number: number, size: size) }
             let sum = try reader.readBigEndian(UInt64.self)
             try reader.finish()
             return sum == checksum(Array(bytes.dropLast(8))) ? content : nil

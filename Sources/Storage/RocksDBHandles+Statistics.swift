@@ -18,7 +18,6 @@ extension RocksDBHandles {
         case backgroundErrors = "rocksdb.background-errors"
         case delayedWriteRate = "rocksdb.actual-delayed-write-rate"
         case isWriteStopped = "rocksdb.is-write-stopped"
-        case estimatedKeys = "rocksdb.estimate-num-keys"
     }
 
     func property(_ property: Property, _ family: Family) -> UInt64 {

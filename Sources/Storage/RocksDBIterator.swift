@@ -29,7 +29,7 @@ internal import MartletRecords
     ) {
         RocksDBHandles.stopCounting()
         let options: OpaquePointer = unsafe rocksdb_readoptions_create()
-        // Checksums are verified by default; said here because a scrub is for nothing else.
+        // Checksums are verified by default; set here because scans must detect corruption.
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         if inMemoryOnly { unsafe rocksdb_readoptions_set_read_tier(options, Self.memtableTier) }
         // A scan reads everything once and would evict what requests need.

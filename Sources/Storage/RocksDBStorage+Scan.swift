@@ -1,9 +1,6 @@
 public import MartletRecords
 
 extension RocksDBStorage {
-    /// How many bytes a scrub reads between two calls of `progress`.
-    static let scrubStepBytes = 4 << 20
-
     public func scan(
         _ family: Family, from start: [UInt8], to end: [UInt8]?, limits: ScanLimits,
         visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
@@ -33,31 +30,5 @@ extension RocksDBStorage {
             throw error
         }
         return .finished
-    }
-
-    public func scrub(
-        progress: (ScrubProgress) -> Bool
-    ) throws(StorageError) -> ScrubProgress {
-        checkOpen()
-        var done = ScrubProgress()
-        for family in Family.allCases {
-            // A new iterator for each step: a long-lived one would keep files from being deleted.
-            var start: [UInt8] = []
-            let step = ScanLimits(entriesMax: .max, bytesMax: Self.scrubStepBytes)
-            while case .more(let next) = try scan(
-                family, from: start, to: nil, limits: step,
-                visit: { key, value in
-                    done.entries += 1
-                    done.bytes += UInt64(key.count + value.count)
-                    return true
-                })
-            {
-                guard progress(done) else { return done }
-                start = next
-            }
-        }
-        done.isComplete = true
-        _ = progress(done)
-        return done
     }
 }

@@ -9,7 +9,7 @@ internal import Synchronization
 /// RocksDB is thread-safe, so there is no lock here. What its Debian build does wrong, and where it
 /// is dealt with: it aborts on a full disk (`SpaceFloor`, `RocksDBOptions`), its default recovery
 /// drops fsynced writes (`RocksDBOptions`), its iterators end early or skip files at a corrupt
-/// block (`RocksDBIterator`), and its own verifier passes damaged files (`scrub`).
+/// block (`RocksDBIterator`), and its own verifier passes damaged files.
 public final class RocksDBStorage: StorageEngine {
     /// Free space is measured again after so many bytes were written: a sixteenth of the least
     /// floor, so that not even a burst between two ticks of the caller's timer passes it.
@@ -35,7 +35,7 @@ public final class RocksDBStorage: StorageEngine {
     let takingOver = Mutex(())
     /// Whether writes go on however much waits to be merged.
     let isBesideDamage = Atomic(false)
-    private let mark: LogMark
+    let mark: LogMark
     private let isClosed = Atomic(false)
     private let space: Mutex<SpaceFloor>
     private let spaceStateNow = Atomic<UInt8>(SpaceState.ample.rawValue)
@@ -175,9 +175,6 @@ public final class RocksDBStorage: StorageEngine {
         mark.release()
     }
 
-    /// For tests: what a sync does once a second.
-    func noteLog() throws(StorageError) { try mark.note() }
-
     /// Closes after `ShutdownMarker.end`: the next opening finds the log exactly as it is now, or
     /// refuses it.
     public func closeInOrder() throws(StorageError) {
@@ -266,11 +263,6 @@ public final class RocksDBStorage: StorageEngine {
     /// Sets the free space that is kept, from the next measurement on.
     public func setFreeBytesMin(_ bytes: UInt64) {
         space.withLock { $0.freeBytesMin = bytes }
-    }
-
-    public func estimatedKeyCount(_ family: Family) -> UInt64 {
-        checkOpen()
-        return handles.property(.estimatedKeys, family)
     }
 
     public func goOnBesideDamage() throws(StorageError) {

@@ -2,7 +2,7 @@ public import MartletRecords
 
 /// A durable, ordered map from bytes to bytes in a few families, written by atomic batches.
 ///
-/// There are two engines, `RocksDBStorage` and `MemoryStorage`, held to one conformance suite.
+/// `RocksDBStorage` and the tests' `MemoryStorage` pass the same conformance suite.
 /// Every operation may be called from any thread at any time, except `close`, which must be the
 /// last call.
 ///
@@ -66,12 +66,6 @@ public protocol StorageEngine: AnyObject, Sendable {
         _ family: Family, from start: [UInt8], to end: [UInt8]?, countMax: Int
     ) throws(StorageError) -> [[UInt8]]
 
-    /// Reads every entry of every family and verifies the checksums of their blocks.
-    ///
-    /// `progress` gets the running totals now and then; it may sleep to pace the scrub, and returns
-    /// false to end it. Blocks: never on a loop.
-    func scrub(progress: (ScrubProgress) -> Bool) throws(StorageError) -> ScrubProgress
-
     /// Rewrites what is stored from `start` up to `end`, so that replaced and deleted records give
     /// their space back. Returns false, and does nothing, when even that might fill the disk.
     /// Blocks, for as long as it takes to write the range: never on a loop.
@@ -87,10 +81,6 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// What the table files take from `start` up to `end`, about, with all that is deleted there
     /// and not rewritten yet. May read indexes: never on a loop.
     func tableBytes(_ family: Family, from start: [UInt8], to end: [UInt8]) -> UInt64
-
-    /// How many keys `family` holds, about: overwritten and deleted records not yet compacted away
-    /// are guessed at.
-    func estimatedKeyCount(_ family: Family) -> UInt64
 
     /// The size from which values had better not be written now, since much waits to be flushed or
     /// merged, which takes memory by the size of the largest; .max while nothing does. Cheap beside
@@ -149,7 +139,7 @@ public protocol StorageEngine: AnyObject, Sendable {
 
 extension StorageEngine {
     /// Writes what cannot be put off: waits through stalls, and a full disk is an error.
-    func writeOrThrow(_ batch: borrowing WriteBatch) throws(StorageError) {
+    package func writeOrThrow(_ batch: borrowing WriteBatch) throws(StorageError) {
         guard try write(batch, mayStall: true) == .written else {
             throw .full(reason: "a record of \(batch.byteCount) bytes was not written")
         }
@@ -181,16 +171,6 @@ public enum ScanEnd: Equatable, Sendable {
     case finished
     /// A limit was reached or the visitor stopped: `next` is the first key that was not visited.
     case more(next: [UInt8])
-}
-
-/// What a scrub has read.
-public struct ScrubProgress: Equatable, Sendable {
-    public var entries: UInt64 = 0
-    public var bytes: UInt64 = 0
-    /// False for a scrub that `progress` ended.
-    public var isComplete = false
-
-    public init() {}
 }
 
 /// Puts in what `StorageEngine.prepareIngest` was given; each record replaces what there is under

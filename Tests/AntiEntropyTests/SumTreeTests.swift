@@ -187,23 +187,8 @@ import Testing
         }
     }
 
-    /// What a build without scales has written: a tree, and a leaf of it that has changed since.
-    @Test func `trees of earlier builds are read`() throws {
-        let record: [UInt8] = [
-            2, 7, 0, 1, 0, 2,  // partition 7, known, no cut, two leaves
-            3, 9, 0, 0, 0, 0, 0, 0, 0, 2, 1, 5, 8, 0, 0, 0, 0, 0, 0, 0, 1, 0,
-            1, 1, 5, 28, 0, 0, 6, 0, 0, 0, 0, 0, 0, 0, 1, 1,  // leaf 5 of partition 7: 7 * 1024 + 5
-        ]
-        var trees = Array(repeating: SumTree(isKnown: false), count: 256)
-        try TreeLog.apply(record, to: &trees, partitioning)
-        #expect(trees[7].isKnown)
-        #expect(trees[7][3] == KeySum(marks: 9, count: 2, tombstones: 1))
-        #expect(trees[7][5] == KeySum(marks: 6, count: 1, tombstones: 1))
-        #expect(trees[7].total == KeySum(marks: 15, count: 3, tombstones: 2))
-    }
-
     @Test func `what cannot be read is counted anew, and so is what no tree tells of`() {
-        let damaged = Record(key: TreeLog.key(loop: 0, 1), value: [1, 1, 2])
+        let damaged = Record(key: TreeLog.key(loop: 0, 1), value: [4, 1, 2])
         let (trees, _) = TreeLog.begin([damaged], partitioning, loops: 1, holdsData: true)
         #expect(trees.whole.allSatisfy { !$0.isKnown })
         for holdsData in [false, true] {

@@ -8,12 +8,12 @@ import Testing
 @Suite struct LogTests {
     private let sink = MemorySink()
 
-    @Test func `a line has time, level, message, context and fields`() {
-        let log = Log(sink: sink).with(["part": "peers"])
+    @Test func `a line has time, level, message and fields`() {
+        let log = Log(sink: sink)
         log.info("peer connected", ["peer": "127.0.0.1:7380", "epoch": 3, "new": true])
         #expect(
             sink.lines == [
-                "time=1970-01-01T00:00:00.000Z level=info message=\"peer connected\" part=peers "
+                "time=1970-01-01T00:00:00.000Z level=info message=\"peer connected\" "
                     + "peer=127.0.0.1:7380 epoch=3 new=true\n"
             ])
     }

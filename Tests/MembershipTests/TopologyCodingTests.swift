@@ -46,18 +46,6 @@ import Testing
         #expect(reader.isAtEnd)
     }
 
-    @Test func `the first release's format is read, and who decided then is known`() throws {
-        let topology = try cluster(3)
-        var old = bytes(of: topology)
-        old[0] = 1
-        old.insert(contentsOf: [0, 2], at: 26)
-        var reader = ByteReader(old)
-        #expect(try Topology(from: &reader) == topology)
-        #expect(reader.isAtEnd)
-        #expect(try Topology.soleAuthority(in: old) == node(2))
-        #expect(try Topology.soleAuthority(in: bytes(of: topology)) == nil)
-    }
-
     @Test func `a newer version is refused`() throws {
         var bytes = bytes(of: try cluster(2))
         bytes[0] = 11

@@ -16,7 +16,6 @@ import Testing
     }
 
     @Test func `the machine knows itself`() {
-        #expect(!HostFacts.hostName.isEmpty)
         #expect(HostFacts.kernel.hasPrefix("Linux "))
         #expect(HostFacts.processorCount > 0)
         #expect(HostFacts.memoryBytes > 1 << 26)

@@ -67,16 +67,4 @@ import Testing
     @Test func `a file system tells its free bytes`() throws {
         #expect(try FileSystem.freeBytes(at: "/") > 0)
     }
-
-    @Test func `a second lock names the process that holds the first`() throws {
-        let scratch = try Scratch()
-        let path = scratch.path + "/lock"
-        do {
-            let lock = try LockFile(path)
-            let held = PlatformError.locked(path: path, processID: ProcessFacts.processID)
-            #expect(throws: held) { _ = try LockFile(path) }
-            withExtendedLifetime(lock) {}
-        }
-        _ = try LockFile(path)
-    }
 }

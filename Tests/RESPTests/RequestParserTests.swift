@@ -203,3 +203,12 @@ import Testing
         #expect(duration < .seconds(10))
     }
 }
+
+extension RequestLimits {
+    /// The limits of a client that has not authenticated yet.
+    fileprivate static var unauthenticated: RequestLimits {
+        var limits = RequestLimits()
+        limits.isRestricted = true
+        return limits
+    }
+}

@@ -60,3 +60,17 @@ import Testing
         }
     }
 }
+
+extension LatencyTail {
+    /// Whether the running totals match a recount of the buckets.
+    fileprivate var isConsistent: Bool {
+        var over = 0
+        var sum = 0
+        for bucket in 0..<Self.octaves * Self.bucketsPerOctave {
+            sum += Int(counts[bucket])
+            if bucket > tail { over += Int(counts[bucket]) }
+        }
+        let isLowest = tail == 0 || (over + Int(counts[tail])) * 100 > sum
+        return sum == Int(total) && over == Int(above) && over * 100 <= sum && isLowest
+    }
+}

@@ -1,6 +1,7 @@
 import MartletConsensus
 import MartletEssentials
 import MartletStorage
+import MartletTestStorage
 import Testing
 
 @testable import MartletServer

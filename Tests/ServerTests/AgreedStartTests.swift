@@ -87,40 +87,5 @@ extension ProcessTests {
                             + "data-dir: start it with an empty one"))
             }
         }
-
-        @Test func `a directory of the first release opens, and its members vote`() throws {
-            try stoppedMember { first, home in
-                first.send(signal: SIGTERM)
-                #expect(first.ends())
-                for directory in [first.directory, home] {
-                    try change(directory) { storage in
-                        try removeLog(storage)
-                        let key = Array("topology".utf8)
-                        guard
-                            case .found(var bytes) = try storage.read(
-                                key, from: .meta, mayBlock: true)
-                        else { throw TestServer.Failure(description: "no topology") }
-                        // As it was: version 1, and node 1 decides.
-                        bytes[0] = 1
-                        bytes.insert(contentsOf: [0, 1], at: 26)
-                        var batch = WriteBatch()
-                        batch.put(key, bytes, in: .meta)
-                        #expect(try storage.write(batch, mayStall: true) == .written)
-                    }
-                }
-                // The other one has a new address; it must find this one.
-                let again = try TestServer.martlet(
-                    "--peer-listen", first.peerAddress, directory: first.directory)
-                let port = AdminPort(again)
-                #expect(try port.get("/v1/status")["cluster"]?["epoch"]?.integer ?? 0 >= 2)
-                #expect(try port.metric("martlet_consensus_voters") == 1)
-                let other = try TestServer.martlet(directory: home)
-                #expect(try eventually { try port.metric("martlet_consensus_voters") == 2 })
-                #expect(
-                    try eventually {
-                        try AdminPort(other).metric("martlet_consensus_leader") == 1
-                    })
-            }
-        }
     }
 }

@@ -4,6 +4,7 @@ import MartletEssentials
 import MartletMembership
 import MartletSettings
 import MartletStorage
+import MartletTestStorage
 import Testing
 
 @testable import MartletServer

@@ -7,6 +7,7 @@ import MartletPlacement
 import MartletRESP
 import MartletRecords
 import MartletStorage
+import MartletTestStorage
 import Testing
 
 @testable import MartletServer

@@ -1,5 +1,6 @@
 import MartletRecords
 import MartletStorage
+import MartletTestStorage
 import MartletTestSupport
 import Synchronization
 import Testing

@@ -5,6 +5,7 @@ import MartletMembership
 import MartletPlacement
 import MartletRecords
 import MartletStorage
+import MartletTestStorage
 import Testing
 
 @testable import MartletServer

@@ -43,10 +43,8 @@ import Testing
         let store = ConfigurationStore(Configuration())
         let heard = Mutex<[Int]>([])
         store.onChange { configuration in heard.withLock { $0.append(configuration.clientsMax) } }
-        let before = store.generation
         #expect(complaint(store, ["maxclients": "5"]) == nil)
         #expect(store.current.clientsMax == 5)
-        #expect(store.generation != before)
         #expect(heard.withLock { $0 } == [5])
     }
 
@@ -56,7 +54,6 @@ import Testing
         #expect(complaint(store, ["maxclients": "5", "listen": "127.0.0.1:1"]) != nil)
         #expect(complaint(store, ["maxclients": "5", "MAXCLIENTS": "6"]) != nil)
         #expect(store.current == Configuration())
-        #expect(store.generation == 0)
         #expect(
             complaint(
                 store,

@@ -1,5 +1,6 @@
 import MartletEssentials
 import MartletRecords
+import MartletTestStorage
 import Testing
 
 @testable import MartletStorage
@@ -272,26 +273,11 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
-    func `a scrub reads every family`(_ engine: Engine) throws {
+    func `statistics answer`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }
         let storage = subject.storage
         _ = try storage.write(Sample.batch(0..<50), mayStall: true)
-        try storage.put("fact", "1", in: .meta)
-        let done = try storage.scrub { _ in true }
-        #expect(done.isComplete)
-        // The format version is a fact too.
-        #expect(done.entries == 52)
-        #expect(done.bytes > 5000)
-    }
-
-    @Test(arguments: Engine.allCases)
-    func `estimates and statistics answer`(_ engine: Engine) throws {
-        let subject = try Subject(engine)
-        defer { subject.close() }
-        let storage = subject.storage
-        _ = try storage.write(Sample.batch(0..<50), mayStall: true)
-        #expect(storage.estimatedKeyCount(.objects) == 50)
         #expect(storage.statistics.memtableBytes > 50 * 100)
         #expect(storage.statistics.isWriteStopped == false)
         #expect(try storage.checkSpace() == .ample)

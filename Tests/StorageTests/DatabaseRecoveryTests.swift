@@ -18,7 +18,7 @@ import Testing
             _ = try storage.write(Sample.batch(start..<start + 100), mayStall: true)
         }
         // As after a second.
-        try storage.noteLog()
+        try storage.mark.note()
         storage.close()
     }
 

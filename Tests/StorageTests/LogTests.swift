@@ -22,7 +22,7 @@ import Testing
             try storage.closeInOrder()
         } else {
             // As after a second.
-            try storage.noteLog()
+            try storage.mark.note()
             storage.close()
         }
         return scratch
@@ -166,7 +166,7 @@ import Testing
         for number in 0..<40 {
             _ = try storage.write(Sample.batch(50 * number..<50 * number + 50), mayStall: true)
         }
-        try storage.noteLog()
+        try storage.mark.note()
         storage.close()
         let file = try #require(try scratch.files(".log").last)
         try #require(try Damage.size(file) > 2 * 40_000)

@@ -1,4 +1,5 @@
 import MartletRecords
+import MartletTestStorage
 import Testing
 
 @testable import MartletStorage

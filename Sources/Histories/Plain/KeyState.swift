@@ -27,10 +27,6 @@ enum Effect: Hashable, Sendable {
     case setDeadline(Moments?)
     case add(Decimal, isWhole: Bool)
 
-    var isIncrement: Bool {
-        if case .add = self { true } else { false }
-    }
-
     /// Whether it keeps what others have written meanwhile.
     var isAddition: Bool {
         switch self {

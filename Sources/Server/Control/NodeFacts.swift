@@ -94,23 +94,9 @@ struct NodeFacts: Sendable {
         try put(NodeFactKey.restored, bytes)
     }
 
-    /// The member that decided alone, in a directory that the first release has written and no
-    /// other since; else nil.
-    func soleAuthority() throws(StorageError) -> NodeNumber? {
-        guard
-            case .found(let bytes) = try storage.read(
-                NodeFactKey.topology, from: .meta, mayBlock: true)
-        else { return nil }
-        do {
-            return try Topology.soleAuthority(in: bytes)
-        } catch {
-            throw Self.undecodable(NodeFactKey.topology, error)
-        }
-    }
-
     // MARK: What was agreed
 
-    /// Nil in a directory that never had any: a new one, or the first release's.
+    /// Nil in a new directory, and in one that has lost its Raft state.
     func consensus() throws(StorageError) -> RaftStored? {
         let snapshot = try decode(NodeFactKey.raftSnapshot) { reader throws(DecodingError) in
             try RaftSnapshot(from: &reader)

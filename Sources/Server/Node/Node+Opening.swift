@@ -89,7 +89,12 @@ extension Node {
         _ description: MemberDescription, _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
-            return (stored, try findConsensus(configuration, past, stored, facts, log))
+            if let consensus = past.consensus { return (stored, consensus) }
+            let error = StorageError.corrupt(
+                reason:
+                    "\(configuration.dataDirectory): this node's Raft state is lost: start it "
+                    + "with an empty data-dir to join as a new member")
+            throw StartFailure(error.description)
         }
         if let defect = description.defect { throw StartFailure(defect) }
         try refuseOrphanedData(facts, configuration)
@@ -161,29 +166,6 @@ extension Node {
         return .founded(
             by: description, clusterID: clusterID, n: n, partitions: partitions,
             featureLevel: level, after: before)
-    }
-
-    /// A directory of the first release has no log: the member that decided alone goes on alone,
-    /// since it has the newest topology for certain, and makes the others voters.
-    private static func findConsensus(
-        _ configuration: Configuration, _ past: Past, _ topology: Topology, _ facts: NodeFacts,
-        _ log: Log
-    ) throws(StartFailure) -> RaftStored {
-        if let consensus = past.consensus { return consensus }
-        do throws(StorageError) {
-            guard let authority = try facts.soleAuthority() else {
-                throw StorageError.corrupt(
-                    reason:
-                        "\(configuration.dataDirectory): this node's Raft state is lost: start it "
-                        + "with an empty data-dir to join as a new member")
-            }
-            let consensus = RaftStored(agreedOn: topology, voters: [authority])
-            try facts.begin(topology, consensus)
-            log.info("initialized the Raft log from the stored topology", [:])
-            return consensus
-        } catch {
-            throw StartFailure(error.description)
-        }
     }
 
     private static func refuseOrphanedData(

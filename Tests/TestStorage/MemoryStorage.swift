@@ -1,8 +1,9 @@
 internal import MartletEssentials
 public import MartletRecords
+public import MartletStorage
 internal import Synchronization
 
-/// A storage in memory that behaves as `RocksDBStorage` does, for tests and simulations.
+/// A storage in memory that behaves as `RocksDBStorage` does, for tests.
 ///
 /// It fails when it is told to: writes, fsyncs, stalls, a full disk, reads that would need the
 /// disk, and power failures, which real files cannot be made to suffer (kill -9 keeps the page
@@ -200,26 +201,6 @@ public final class MemoryStorage: StorageEngine {
             end.map { key.lexicographicallyPrecedes($0) } ?? true
         }
         return Array(keys.lazy.filter { !faults.isDamaged($0) }.prefix(countMax))
-    }
-
-    public func scrub(
-        progress: (ScrubProgress) -> Bool
-    ) throws(StorageError) -> ScrubProgress {
-        var done = ScrubProgress()
-        for family in Family.allCases {
-            _ = try scan(family, from: [], to: nil, limits: .unlimited) { key, value in
-                done.entries += 1
-                done.bytes += UInt64(key.count + value.count)
-                return true
-            }
-        }
-        done.isComplete = true
-        _ = progress(done)
-        return done
-    }
-
-    public func estimatedKeyCount(_ family: Family) -> UInt64 {
-        state.withLock { UInt64($0.current[family.index].keys.count) }
     }
 
     /// Nothing is merged here.
