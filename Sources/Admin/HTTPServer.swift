@@ -114,7 +114,7 @@ public final class HTTPServer: Sendable {
         // Not retained: `stop` ends all of libmicrohttpd's threads before this object goes.
         let this = unsafe Unmanaged.passUnretained(self).toOpaque()
         let completed: MHD_RequestCompletedCallback = { this, connection, exchange, _ in
-            unsafe Exchange.release(exchange)
+            unsafe HTTPExchange.release(exchange)
             guard let this = unsafe this else { return }
             let server = unsafe Unmanaged<HTTPServer>.fromOpaque(this).takeUnretainedValue()
             server.connections.endAnswer(UInt(bitPattern: connection), nowMs: HTTPServer.nowMs)
@@ -123,7 +123,7 @@ public final class HTTPServer: Sendable {
             @convention(c) (
                 UnsafeMutableRawPointer?, UnsafePointer<CChar>?, OpaquePointer?
             ) -> UnsafeMutableRawPointer? = { _, target, _ in
-                unsafe Exchange.retained(target: target)
+                unsafe HTTPExchange.retained(target: target)
             }
         let counted: MHD_NotifyConnectionCallback = { this, connection, _, change in
             guard let this = unsafe this else { return }
@@ -172,7 +172,7 @@ public final class HTTPServer: Sendable {
     ) -> MHD_Result {
         guard let this = unsafe this, let connection = unsafe connection,
             let method = unsafe method, let size = unsafe size,
-            let exchange = unsafe Exchange.at(exchange?.pointee)
+            let exchange = unsafe HTTPExchange.at(exchange?.pointee)
         else { return .NO }
         let server = unsafe Unmanaged<HTTPServer>.fromOpaque(this).takeUnretainedValue()
         if !exchange.hasHead {
@@ -257,7 +257,7 @@ private final class HeaderList {
 
 /// One request while it arrives. Confined to its connection's thread; libmicrohttpd carries it from
 /// call to call and says when the request is over.
-private final class Exchange {
+private final class HTTPExchange {
     let target: [UInt8]
     var hasHead = false
     var method = ""
@@ -277,17 +277,17 @@ private final class Exchange {
                 UInt8(bitPattern: $0)
             }
         }
-        return unsafe Unmanaged.passRetained(Exchange(target: bytes)).toOpaque()
+        return unsafe Unmanaged.passRetained(HTTPExchange(target: bytes)).toOpaque()
     }
 
-    static func at(_ pointer: UnsafeMutableRawPointer?) -> Exchange? {
+    static func at(_ pointer: UnsafeMutableRawPointer?) -> HTTPExchange? {
         guard let pointer = unsafe pointer else { return nil }
-        return unsafe Unmanaged<Exchange>.fromOpaque(pointer).takeUnretainedValue()
+        return unsafe Unmanaged<HTTPExchange>.fromOpaque(pointer).takeUnretainedValue()
     }
 
     static func release(_ pointer: UnsafeMutablePointer<UnsafeMutableRawPointer?>?) {
         guard let held = unsafe pointer?.pointee else { return }
-        unsafe Unmanaged<Exchange>.fromOpaque(held).release()
+        unsafe Unmanaged<HTTPExchange>.fromOpaque(held).release()
         unsafe pointer?.pointee = nil
     }
 }

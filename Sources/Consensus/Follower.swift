@@ -22,12 +22,12 @@ struct Follower: Sendable {
     /// The last indices of messages that it has not confirmed.
     var inFlight: [UInt64] = []
     var heartbeatNs: UInt64 = 0
-    /// Here while the node may lack what it has once confirmed: see `Raft.Doubt`.
-    var doubt: Doubt?
+    /// Here while the node may lack what it has once confirmed: see `LogVerification`.
+    var doubt: PendingVerification?
     /// Whether what it confirms counts.
     var isSure: Bool { doubt == nil }
 
-    struct Doubt {
+    struct PendingVerification {
         /// The node's question that was answered by an entry; nil before there was one.
         let inquiry: UInt64?
         /// Entries from here on were made after the node has forgotten what it has.

@@ -51,13 +51,13 @@ extension Raft {
     public var isSure: Bool { doubt == nil }
 
     mutating func beginDoubt(_ nowNs: UInt64) {
-        doubt = Doubt(inquiry: random.next())
+        doubt = LogVerification(inquiry: random.next())
         if role != .follower { become(.follower, term: term, leader: nil, nowNs) }
         set(ballot)
     }
 
     /// Who may know what this node has forgotten, ascending.
-    private func witnesses(of doubt: Doubt) -> [NodeNumber] {
+    private func witnesses(of doubt: LogVerification) -> [NodeNumber] {
         let named = log.witnesses(from: commitIndex) + doubt.answers.flatMap(\.witnesses)
         return Electorate(voters: named + doubt.candidates).voters.filter {
             $0 != node && !doubt.departed.contains($0)
@@ -113,7 +113,7 @@ extension Raft {
         set(Ballot(term: term, vote: ballot.vote ?? node))
     }
 
-    private func keepsPromises(_ doubt: Doubt, _ nowNs: UInt64) -> Bool {
+    private func keepsPromises(_ doubt: LogVerification, _ nowNs: UInt64) -> Bool {
         if let anchor = doubt.anchor, log.last.isAsNew(as: anchor) { return true }
         guard let sinceNs = doubt.sinceNs, hasHeardAll(doubt) else { return false }
         // Where it knows of nobody else, those whom it has forgotten are heard by then.
@@ -121,7 +121,7 @@ extension Raft {
         return doubt.isMatched(by: log.last)
     }
 
-    private func hasHeardAll(_ doubt: Doubt) -> Bool {
+    private func hasHeardAll(_ doubt: LogVerification) -> Bool {
         if bug == .trustsFewAnswers { return !doubt.answers.isEmpty }
         return doubt.silent(among: witnesses(of: doubt)).isEmpty
     }
@@ -191,7 +191,8 @@ extension Raft {
     /// Nothing that the follower confirms counts before it has the entry made now, and is sure.
     private mutating func mark(_ index: Int, _ inquiry: UInt64?, _ nowNs: UInt64) {
         let firstIndex = log.last.index + 1
-        followers[index].doubt = Follower.Doubt(inquiry: inquiry, firstIndex: firstIndex)
+        followers[index].doubt = Follower.PendingVerification(
+            inquiry: inquiry, firstIndex: firstIndex)
         add(.nothing)
         advanceCommit(nowNs)
         broadcast(nowNs)

@@ -54,7 +54,7 @@ extension Raft {
     public mutating func discardLog() -> RaftWrite {
         var ballot = ballot
         ballot.isCertain = false
-        doubt = Doubt(inquiry: random.next())
+        doubt = LogVerification(inquiry: random.next())
         return restart(ballot, on: RaftStored.empty.snapshot)
     }
 

@@ -78,7 +78,7 @@ public struct Raft: Sendable {
 
     // Volatile.
     /// Nil when this node knows all that it has ever agreed to.
-    var doubt: Doubt?
+    var doubt: LogVerification?
     public internal(set) var role = Role.follower
     /// Who leads this term, as far as known here.
     public internal(set) var leader: NodeNumber?
@@ -125,7 +125,7 @@ public struct Raft: Sendable {
         ballot = stored.ballot
         log = RaftLog(stored.snapshot, stored.entries)
         commitIndex = stored.snapshot.position.index
-        if !ballot.isCertain { doubt = Doubt(inquiry: random.next()) }
+        if !ballot.isCertain { doubt = LogVerification(inquiry: random.next()) }
     }
 
     public var term: UInt64 { ballot.term }

@@ -58,7 +58,7 @@ public struct Martlet: Sendable {
         let settings = try configuration.settings()
         let transport = try configuration.makeTransport()
         do {
-            let network = try Network(settings, configuration.observer, transport)
+            let network = try SocketCarrier(settings, configuration.observer, transport)
             carrier = configuration.observer?.observing(network) ?? network
         } catch {
             throw ClientError(.busy, "the system refuses: \(error)", .notDone)

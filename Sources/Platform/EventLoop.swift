@@ -137,7 +137,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     ) throws(Failure) -> Result {
         if isCurrent { return try work() }
         invariant(inbox.withLock { $0.isOpen }, "a loop that has ended carries nothing out")
-        let outcome = Outcome<Result, Failure>()
+        let outcome = ResultSlot<Result, Failure>()
         post { outcome.fulfil(Swift.Result(catching: work)) }
         return try outcome.wait().get()
     }
@@ -269,7 +269,7 @@ protocol LoopHandle: AnyObject {
 }
 
 /// Where one thread leaves the result that another waits for.
-private final class Outcome<Value: Sendable, Failure: Error>: Sendable {
+private final class ResultSlot<Value: Sendable, Failure: Error>: Sendable {
     private let result = Mutex<Result<Value, Failure>?>(nil)
     private let done = Semaphore()
 

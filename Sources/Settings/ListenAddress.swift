@@ -20,7 +20,7 @@ public enum ListenAddress: Sendable, Equatable, CustomStringConvertible {
 /// `HOST:PORT`, `unix:PATH`, or an absolute path.
 struct ListenAddressType: SettingType {
     private let network = Address(allowsPortZero: true)
-    private let paths = Text(range: 1...ListeningSocket.pathBytesMax, placeholder: "PATH")
+    private let paths = BoundedText(range: 1...ListeningSocket.pathBytesMax, placeholder: "PATH")
 
     let placeholder = "HOST:PORT|unix:PATH"
     var rule: String { "\(network.rule), or unix:PATH (at most \(paths.range.upperBound) bytes)" }

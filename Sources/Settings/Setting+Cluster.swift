@@ -42,7 +42,7 @@ extension Setting {
             one start, not in the configuration file.
             """),
         Setting(
-            .cluster, "restore", \.restore, Text(range: 0...4000, placeholder: "FOLDER"),
+            .cluster, "restore", \.restore, BoundedText(range: 0...4000, placeholder: "FOLDER"),
             default: "",
             "initialize the data directory from a backup",
             """
@@ -52,7 +52,8 @@ extension Setting {
             backup. Ignored unless 'data-dir' is empty.
             """),
         Setting(
-            .cluster, "zone", \.zone, Text(range: 1...63, placeholder: "NAME"), default: "default",
+            .cluster, "zone", \.zone, BoundedText(range: 1...63, placeholder: "NAME"),
+            default: "default",
             "failure domain of this node",
             """
             A rack, a room or an availability zone. The replicas of a key are placed in different

@@ -11,7 +11,8 @@ extension Setting {
             of the machine can read the command line. Redis' name 'requirepass' is accepted too.
             """),
         Setting(
-            .security, "password-file", \.passwordFile, Text(range: 0...4000, placeholder: "FILE"),
+            .security, "password-file", \.passwordFile,
+            BoundedText(range: 0...4000, placeholder: "FILE"),
             default: "",
             "file whose first line is the password",
             """
@@ -28,7 +29,7 @@ extension Setting {
             """),
         Setting(
             .security, "cluster-secret-file", \.clusterSecretFile,
-            Text(range: 0...4000, placeholder: "FILE"), default: "",
+            BoundedText(range: 0...4000, placeholder: "FILE"), default: "",
             "file whose first line is the cluster secret",
             """
             An alternative to 'cluster-secret'; it works like 'password-file'.
@@ -57,7 +58,8 @@ extension Setting {
             ACL LOG lists this node's denied commands and failed logins. The oldest are dropped.
             """),
         Setting(
-            .security, "audit-log", \.auditLogPath, Text(range: 0...4000, placeholder: "FILE"),
+            .security, "audit-log", \.auditLogPath,
+            BoundedText(range: 0...4000, placeholder: "FILE"),
             default: "",
             "the file for administrative actions, failed logins and denied requests",
             """

@@ -1,7 +1,8 @@
 extension Setting {
     static let storage: [Setting] = [
         Setting(
-            .storage, "data-dir", \.dataDirectory, Text(range: 1...4000, placeholder: "DIRECTORY"),
+            .storage, "data-dir", \.dataDirectory,
+            BoundedText(range: 1...4000, placeholder: "DIRECTORY"),
             default: "./data",
             "directory for this node's data",
             """

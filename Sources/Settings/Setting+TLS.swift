@@ -61,7 +61,7 @@ extension Setting {
             Versions before 1.2 are never accepted.
             """),
         Setting(
-            .tls, "tls-peer-name", \.tlsPeerName, Text(range: 0...253, placeholder: "NAME"),
+            .tls, "tls-peer-name", \.tlsPeerName, BoundedText(range: 0...253, placeholder: "NAME"),
             default: "", isChangeable: true, agreement: .same,
             "the name to expect in other nodes' certificates",
             """
@@ -70,7 +70,7 @@ extension Setting {
             """),
     ]
 
-    private static let file = Text(range: 0...4000, placeholder: "FILE")
+    private static let file = BoundedText(range: 0...4000, placeholder: "FILE")
 }
 
 extension Configuration {

@@ -256,7 +256,7 @@ struct Address: SettingType {
 }
 
 /// Printable text of bounded length.
-struct Text: SettingType {
+struct BoundedText: SettingType {
     let range: ClosedRange<Int>
     let placeholder: String
 

@@ -53,7 +53,7 @@ struct CommandWriter: Sendable {
 
     /// Appends what asks for `operation`; `keyCount` keys exist, which bounds those of MGET and
     /// MSET.
-    func append(_ operation: Operation, keyCount: Int, to bytes: inout [UInt8]) {
+    func append(_ operation: WorkloadOperation, keyCount: Int, to bytes: inout [UInt8]) {
         switch operation.kind {
         case .get: appendKeyed(getHead, operation.key, &bytes)
         case .readModifyWrite where operation.part == .whole:
@@ -84,7 +84,7 @@ struct CommandWriter: Sendable {
     private static let ping = command(["PING"])
 
     /// Appends the name of the key, of the first one when there are several.
-    func appendKey(of operation: Operation, to bytes: inout [UInt8]) {
+    func appendKey(of operation: WorkloadOperation, to bytes: inout [UInt8]) {
         bytes.append(contentsOf: keyPrefix)
         if operation.kind == .increment { bytes.append(contentsOf: Self.counterPrefix) }
         appendDigits(operation.key, &bytes)

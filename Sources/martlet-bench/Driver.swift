@@ -140,7 +140,7 @@ final class Driver {
 
     /// The next operation for a client that has room; nil when there is none now. In the open loop
     /// the client is then called when there is one.
-    func take(for client: any Client, nowNs: UInt64) -> Operation? {
+    func take(for client: any Client, nowNs: UInt64) -> WorkloadOperation? {
         guard isRunning, !isDraining else { return nil }
         var startNs = nowNs
         if let due = schedule?.nextNs {
@@ -194,13 +194,13 @@ final class Driver {
         awaitArrival()
     }
 
-    func succeeded(_ operation: Operation, nowNs: UInt64) {
+    func succeeded(_ operation: WorkloadOperation, nowNs: UInt64) {
         if operation.kind == .insert { source.acknowledgeInsert() }
         measurements.succeed(operation.kind, latencyNs: nowNs &- operation.startNs)
         settle(nowNs)
     }
 
-    func failed(_ operation: Operation, code: String, nowNs: UInt64) {
+    func failed(_ operation: WorkloadOperation, code: String, nowNs: UInt64) {
         measurements.fail(code)
         settle(nowNs)
     }

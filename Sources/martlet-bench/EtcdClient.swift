@@ -14,7 +14,7 @@ final class EtcdClient: Client, StreamHandler {
     /// A call that has not been answered.
     private struct Call {
         let stream: UInt32
-        let operation: Operation
+        let operation: WorkloadOperation
         /// The gRPC message so far, with its prefix of five bytes.
         var message: [UInt8] = []
     }
@@ -31,7 +31,7 @@ final class EtcdClient: Client, StreamHandler {
     private var headers = HeaderTable()
     private var nextStream: UInt32 = 1
     private var calls: [Call] = []
-    private var followUps: [Operation] = []
+    private var followUps: [WorkloadOperation] = []
     /// What the server takes before it has to say more.
     private var sendWindow = 0
     private var unacknowledgedBytes = 0

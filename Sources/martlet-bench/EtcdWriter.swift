@@ -21,7 +21,7 @@ struct EtcdWriter: Sendable {
     /// Appends the call for `operation`, the first one of the connection with `isFirst`; returns
     /// the bytes of it that count for the window.
     func append(
-        _ operation: Operation, stream: UInt32, isFirst: Bool, to bytes: inout [UInt8]
+        _ operation: WorkloadOperation, stream: UInt32, isFirst: Bool, to bytes: inout [UInt8]
     ) -> Int {
         let isWrite = Self.isWrite(operation)
         let path = isWrite ? Self.put : operation.kind == .delete ? Self.delete : Self.range
@@ -53,7 +53,7 @@ struct EtcdWriter: Sendable {
         return 5 + messageSize
     }
 
-    private static func isWrite(_ operation: Operation) -> Bool {
+    private static func isWrite(_ operation: WorkloadOperation) -> Bool {
         switch operation.kind {
         case .set, .insert: true
         case .readModifyWrite: operation.part == .write

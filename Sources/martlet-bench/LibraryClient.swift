@@ -28,7 +28,7 @@ final class LibraryClient: Client {
     private let client: Martlet
     private lazy var caller = Caller(Confined(self, to: driver.loop), driver.loop)
     /// What is under way; empty while there is no task.
-    private var batch: [Operation] = []
+    private var batch: [WorkloadOperation] = []
     // Kept for their memory.
     private var keyBytes: [UInt8] = []
     private var valueBytes: [UInt8] = []
@@ -87,7 +87,7 @@ final class LibraryClient: Client {
 
     static let kinds: [OperationKind] = [.get, .set, .insert, .increment, .delete]
 
-    private func call(_ operation: Operation) async throws -> Response {
+    private func call(_ operation: WorkloadOperation) async throws -> Response {
         let key = key(of: operation)
         switch operation.kind {
         case .get: return try await client.get(key, as: [UInt8].self).map { .bytes($0) } ?? .null
@@ -115,13 +115,13 @@ final class LibraryClient: Client {
         return pipeline
     }
 
-    private func key(of operation: Operation) -> Key {
+    private func key(of operation: WorkloadOperation) -> Key {
         keyBytes.removeAll(keepingCapacity: true)
         driver.writer.appendKey(of: operation, to: &keyBytes)
         return Key(keyBytes)
     }
 
-    private func value(of operation: Operation) -> [UInt8] {
+    private func value(of operation: WorkloadOperation) -> [UInt8] {
         let (values, key, version) = (driver.writer.values, operation.key, operation.version)
         valueBytes.removeAll(keepingCapacity: true)
         values.append(
@@ -130,7 +130,7 @@ final class LibraryClient: Client {
         return valueBytes
     }
 
-    private func note(_ operation: Operation, _ response: Response, _ nowNs: UInt64) {
+    private func note(_ operation: WorkloadOperation, _ response: Response, _ nowNs: UInt64) {
         switch response {
         case .error(let error):
             let code = error.code.rawValue + (error.outcome == .unknown ? " (outcome unknown)" : "")

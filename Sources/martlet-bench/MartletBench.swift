@@ -20,7 +20,7 @@ internal import MartletPlatform
         try options.tls.complete(from: ProgramEnvironment.all)
         options.tlsClient = try options.tls.makeClient()
         let status = DriverStatus()
-        let signals = try StopSignals { status.requestStop() }
+        let signals = try InterruptHandler { status.requestStop() }
         defer { signals.stop() }
         var run = try Run(
             options, status: status, progress: Progress(isWanted: !options.isQuiet))
@@ -39,7 +39,7 @@ internal import MartletPlatform
 }
 
 /// Makes Ctrl-C and SIGTERM end the run with its results. A second one ends the process at once.
-private struct StopSignals {
+private struct InterruptHandler {
     private let loop: EventLoop
 
     init(_ received: @escaping @Sendable () -> Void) throws(Failure) {

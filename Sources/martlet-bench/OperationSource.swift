@@ -1,7 +1,7 @@
 internal import MartletEssentials
 
 /// One operation to be made.
-struct Operation: Sendable, Equatable {
+struct WorkloadOperation: Sendable, Equatable {
     var kind: OperationKind
     /// The number of the key; of the first one, when there are several.
     var key: Int
@@ -77,7 +77,7 @@ struct OperationSource: Sendable {
     }
 
     /// Draws the next operation; nil when there are no more.
-    mutating func next() -> Operation? {
+    mutating func next() -> WorkloadOperation? {
         guard remaining > 0 else { return nil }
         remaining -= 1
         drawn += 1
@@ -93,7 +93,7 @@ struct OperationSource: Sendable {
             let drawn = chooser.next(of: keyCount + acknowledgedInserts, using: &random)
             key = drawn < keyCount ? drawn : number(ofInsert: drawn - keyCount)
         }
-        return Operation(kind: kind, key: key, version: UInt64(share.index) << 48 | drawn)
+        return WorkloadOperation(kind: kind, key: key, version: UInt64(share.index) << 48 | drawn)
     }
 
     /// An insert has been answered: its key may be read from now on. They are answered almost in

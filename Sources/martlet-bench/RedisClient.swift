@@ -16,11 +16,11 @@ final class RedisClient: Client {
     unowned let driver: Driver
     var isWaiting = false
     private let index: Int
-    private var lanes: [Lane] = []
+    private var lanes: [ServerConnection] = []
     /// Replies that are still to come, on all lanes.
     private var awaited = 0
     /// Second halves, and what no server could be found for.
-    private var followUps: [Operation] = []
+    private var followUps: [WorkloadOperation] = []
     private var turn = 0
     private var isReady = false
     private var keyBytes: [UInt8] = []
@@ -31,7 +31,7 @@ final class RedisClient: Client {
         turn = index
         let servers = driver.options.servers
         let targets = driver.slots?.servers ?? [servers[index % servers.count]]
-        lanes = targets.map { Lane(self, to: $0) }
+        lanes = targets.map { ServerConnection(self, to: $0) }
     }
 
     func connect() {
@@ -61,7 +61,7 @@ final class RedisClient: Client {
     }
 
     /// The lane to a server that has the key; when none of those can be reached, to any server.
-    private func lane(for operation: Operation) -> Lane? {
+    private func lane(for operation: WorkloadOperation) -> ServerConnection? {
         guard let slots = driver.slots else { return lanes[0].isUsable ? lanes[0] : nil }
         keyBytes.removeAll(keepingCapacity: true)
         driver.writer.appendKey(of: operation, to: &keyBytes)
@@ -75,9 +75,9 @@ final class RedisClient: Client {
         return lanes.first(where: \.isUsable)
     }
 
-    private func lane(to server: Int) -> Lane {
+    private func lane(to server: Int) -> ServerConnection {
         while server >= lanes.count, let servers = driver.slots?.servers {
-            let lane = Lane(self, to: servers[lanes.count])
+            let lane = ServerConnection(self, to: servers[lanes.count])
             lane.connect()
             lanes.append(lane)
         }
@@ -88,8 +88,8 @@ final class RedisClient: Client {
 
     /// A reply has come; `bytes` hold it.
     func answered(
-        _ operation: Operation, _ content: ReplyScanner.Content, _ bytes: Span<UInt8>,
-        on lane: Lane,
+        _ operation: WorkloadOperation, _ content: ReplyScanner.Content, _ bytes: Span<UInt8>,
+        on lane: ServerConnection,
         nowNs: UInt64
     ) {
         if operation.part == .asking { return }
@@ -138,7 +138,9 @@ final class RedisClient: Client {
         }
     }
 
-    private func refused(_ operation: Operation, _ line: String, by lane: Lane, nowNs: UInt64) {
+    private func refused(
+        _ operation: WorkloadOperation, _ line: String, by lane: ServerConnection, nowNs: UInt64
+    ) {
         let isPatient = operation.redirections < Self.redirectionsMax
         if isPatient, driver.slots != nil,
             let redirection = Redirection(line, askedAt: lane.address)
@@ -149,7 +151,7 @@ final class RedisClient: Client {
         driver.failed(operation, code: String(code), nowNs: nowNs)
     }
 
-    private func follow(_ redirection: Redirection, _ operation: Operation, nowNs: UInt64) {
+    private func follow(_ redirection: Redirection, _ operation: WorkloadOperation, nowNs: UInt64) {
         var again = operation
         again.redirections += 1
         let server =
@@ -179,7 +181,8 @@ final class RedisClient: Client {
     /// A connection is gone, and what was sent on it not answered. A client that is not in a
     /// cluster turns to the next server.
     func laneLost(
-        _ lane: Lane, lost: ArraySlice<Operation>, code: String, wasUsable: Bool, reason: String
+        _ lane: ServerConnection, lost: ArraySlice<WorkloadOperation>, code: String,
+        wasUsable: Bool, reason: String
     ) {
         if !isReady { return driver.status.fail(reason) }
         let nowNs = SystemClock.monotonicNs()

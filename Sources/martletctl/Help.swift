@@ -11,7 +11,7 @@ enum Help {
             Commands:
 
             """
-        for command in Command.all {
+        for command in Subcommand.all {
             let padding = String(repeating: " ", count: max(2, 28 - command.synopsis.count))
             out += "  \(command.synopsis)\(padding)\(command.summary)\n"
         }

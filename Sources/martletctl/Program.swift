@@ -46,13 +46,13 @@ enum Program {
                     ? "MARTLET_PASSWORD is not valid UTF-8" : "'\(text)' is not valid UTF-8")
         }
         let options = try Options(arguments)
-        if options.wantsVersion { return Outcome(status: .done, output: Command.versionLine) }
+        if options.wantsVersion { return Outcome(status: .done, output: Subcommand.versionLine) }
         guard let name = options.words.first else {
             if options.wantsHelp { return Outcome(status: .done, output: Help.text) }
             throw .usage("no command given")
         }
         guard !name.hasPrefix("-") else { throw .usage("unknown option '\(name)'") }
-        guard let command = Command.all.first(where: { $0.name == name }) else {
+        guard let command = Subcommand.all.first(where: { $0.name == name }) else {
             throw .usage("unknown command '\(name)'")
         }
         if options.wantsHelp { return Outcome(status: .done, output: command.help) }
@@ -70,7 +70,7 @@ enum Program {
             throw .failed(error.description)
         }
         // `tls init` creates the files that the environment may already name.
-        if command.name != Command.tls.name {
+        if command.name != Subcommand.tls.name {
             var tls = options.tls
             try tls.complete(from: ProgramEnvironment.all)
             client.tls = try tls.makeClient()

@@ -7,7 +7,7 @@ import Testing
 
 @Suite struct ConfigurationInvocationTests {
     private func configuration(_ arguments: String...) throws -> Configuration {
-        guard case .serve(let store) = try Invocation.parse(arguments) else {
+        guard case .serve(let store) = try ServerInvocation.parse(arguments) else {
             Issue.record("not to be served")
             return Configuration()
         }
@@ -16,7 +16,7 @@ import Testing
 
     private func complaint(_ arguments: String...) -> String? {
         do throws(ConfigurationError) {
-            _ = try Invocation.parse(arguments)
+            _ = try ServerInvocation.parse(arguments)
             return nil
         } catch {
             return error.description
@@ -71,7 +71,7 @@ import Testing
             ("--help", "Usage: martlet "), ("-h", "--data-dir DIRECTORY"),
             ("--version", "martlet "), ("--print-config", "\nlisten 127.0.0.1:7379\n"),
         ] {
-            guard case .show(let text) = try Invocation.parse(["--n", "3", flag]) else {
+            guard case .show(let text) = try ServerInvocation.parse(["--n", "3", flag]) else {
                 Issue.record("\(flag) is not answered")
                 continue
             }

@@ -94,7 +94,7 @@ import Testing
         try manager.setAttributes([.posixPermissions: 0o600], ofItemAtPath: file.path())
         try manager.createSymbolicLink(at: link, withDestinationURL: file)
 
-        guard case .serve(let store) = try Invocation.parse([link.path()]) else { return }
+        guard case .serve(let store) = try ServerInvocation.parse([link.path()]) else { return }
         try store.set([(name: "maxclients", value: "11"), (name: "password", value: "x")])
         try store.rewrite()
         #expect(

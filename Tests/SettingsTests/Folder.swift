@@ -32,7 +32,7 @@ final class Folder {
     func start(
         _ arguments: [String] = [], _ environment: [String: String] = [:]
     ) throws -> ConfigurationStore {
-        let invocation = try Invocation.parse(
+        let invocation = try ServerInvocation.parse(
             arguments.map(expanded), environment: environment.mapValues(expanded))
         guard case .serve(let store) = invocation else { throw ConfigurationError.noFile }
         return store

@@ -5,10 +5,11 @@ import Testing
 @Suite struct CommandWriterTests {
     private let values = ValueMaker(sizes: 3...3, seed: 1)
 
-    private func text(_ kind: OperationKind, part: Operation.Part = .whole, key: Int = 42) -> String
+    private func text(_ kind: OperationKind, part: WorkloadOperation.Part = .whole, key: Int = 42)
+        -> String
     {
         let writer = CommandWriter(keyPrefix: "k:", values: values, keysPerCommand: 2)
-        let operation = Operation(kind: kind, key: key, version: 0x61_6263, part: part)
+        let operation = WorkloadOperation(kind: kind, key: key, version: 0x61_6263, part: part)
         var bytes: [UInt8] = []
         writer.append(operation, keyCount: 43, to: &bytes)
         return String(decoding: bytes, as: UTF8.self)
@@ -40,7 +41,8 @@ import Testing
         let writer = CommandWriter(keyPrefix: "", values: values, keysPerCommand: 1)
         for key in 0..<20 {
             var bytes: [UInt8] = []
-            writer.append(Operation(kind: .set, key: key, version: 1), keyCount: 20, to: &bytes)
+            writer.append(
+                WorkloadOperation(kind: .set, key: key, version: 1), keyCount: 20, to: &bytes)
             let size = values.size(key: key, version: 1)
             let head = "*3\r\n$3\r\nSET\r\n$12\r\n000000000000\r\n$\(size)\r\n"
             #expect(bytes.count == head.utf8.count + size + 2)

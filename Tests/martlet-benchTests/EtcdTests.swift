@@ -21,7 +21,7 @@ import Testing
 
     @Test func `a call is headers and one message`() throws {
         var bytes: [UInt8] = []
-        let operation = Operation(kind: .set, key: 7, version: 0x63_6261)
+        let operation = WorkloadOperation(kind: .set, key: 7, version: 0x63_6261)
         let size = writer.append(operation, stream: 5, isFirst: false, to: &bytes)
         let frames = frames(bytes)
         try #require(frames.count == 2)
@@ -38,7 +38,7 @@ import Testing
     @Test func `reads have no value`() throws {
         var bytes: [UInt8] = []
         _ = writer.append(
-            Operation(kind: .get, key: 7, version: 1), stream: 1, isFirst: true, to: &bytes)
+            WorkloadOperation(kind: .get, key: 7, version: 1), stream: 1, isFirst: true, to: &bytes)
         let data = try #require(frames(bytes).last)
         #expect(
             Array(bytes[data.payload]) == [0, 0, 0, 0, 15, 0x0A, 13] + Array("k000000000007".utf8))

@@ -10,7 +10,7 @@ import Testing
         #expect(outcome.status == .done)
         let lines = outcome.output.split(separator: "\n")
         #expect(lines.first == "Usage: martletctl [OPTION]... COMMAND [ARGUMENT]...")
-        for command in Command.all {
+        for command in Subcommand.all {
             let isListed = lines.contains {
                 $0.hasPrefix("  \(command.synopsis)  ") && $0.hasSuffix("  \(command.summary)")
             }
@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test(arguments: Command.all.map(\.name))
+    @Test(arguments: Subcommand.all.map(\.name))
     func `every command explains itself`(name: String) {
         let help = Program.run(["help", name], password: nil)
         #expect(help.status == .done)

@@ -11,7 +11,7 @@ final class Inbox: Sendable {
         case cancel(CallID)
         case release(Lease.ID)
         case hello([UInt8])
-        case resolved(ConnectionID, Result<[Address], Problem>)
+        case resolved(ConnectionID, Result<[ResolvedAddress], Problem>)
         case lost(ConnectionID, String)
         case close(CheckedContinuation<Void, Never>?)
     }

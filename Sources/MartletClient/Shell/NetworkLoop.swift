@@ -5,7 +5,7 @@ internal import Synchronization
 /// The network's thread: hands every event to the switchboard and carries out what that says.
 final class NetworkLoop {
     private let inbox: Inbox
-    private let board: Network.Board
+    private let board: SocketCarrier.Board
     private let observer: (any ClientObserver)?
     private let transport: TransportMaker?
     private var switchboard: Switchboard
@@ -16,7 +16,7 @@ final class NetworkLoop {
     private var isOver = false
 
     init(
-        _ settings: Switchboard.Settings, _ inbox: Inbox, _ board: Network.Board,
+        _ settings: Switchboard.Settings, _ inbox: Inbox, _ board: SocketCarrier.Board,
         _ observer: (any ClientObserver)?, _ transport: TransportMaker?
     ) {
         self.inbox = inbox
@@ -112,19 +112,20 @@ final class NetworkLoop {
     private func dial(_ socket: Socket, _ endpoint: Endpoint) {
         let connection = socket.connection
         sockets.append(socket)
-        if case .success(let addresses) = Address.list(of: endpoint, isNumber: true) {
+        if case .success(let addresses) = ResolvedAddress.list(of: endpoint, isNumber: true) {
             return connect(socket, to: .success(addresses))
         }
         do {
             try startThread { [inbox] in
-                inbox.post(.resolved(connection, Address.list(of: endpoint, isNumber: false)))
+                inbox.post(
+                    .resolved(connection, ResolvedAddress.list(of: endpoint, isNumber: false)))
             }
         } catch {
             inbox.post(.resolved(connection, .failure(error)))
         }
     }
 
-    private func connect(_ socket: Socket, to addresses: Result<[Address], Problem>) {
+    private func connect(_ socket: Socket, to addresses: Result<[ResolvedAddress], Problem>) {
         switch addresses {
         // What is lost at once is told like all else: by a message, not within an effect.
         case .failure(let problem): inbox.post(.lost(socket.connection, problem.description))

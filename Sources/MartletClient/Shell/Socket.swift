@@ -25,7 +25,7 @@ final class Socket {
     private let attempt: Int
     private(set) var descriptor: Int32 = -1
     private var isConnected = false
-    private var addresses: ArraySlice<Address> = []
+    private var addresses: ArraySlice<ResolvedAddress> = []
     private var output: [UInt8] = []
     private var sentCount = 0
     private var transport: (any Transport)?
@@ -44,7 +44,7 @@ final class Socket {
         isConnected ? POLLIN | (output.isEmpty ? 0 : POLLOUT) : POLLOUT
     }
 
-    func connect(to addresses: [Address]) -> Event {
+    func connect(to addresses: [ResolvedAddress]) -> Event {
         let first = attempt % max(1, addresses.count)
         self.addresses = (addresses[first...] + addresses[..<first])[...]
         return connectToNext(after: Problem(description: "the host has no address"))

@@ -19,7 +19,7 @@ extension Node {
     /// Members refuse a copy when it connects, but copies of several members would accept each
     /// other and form a second cluster with the same identity. So the stored addresses are asked.
     static func refuseCopy(
-        _ past: Past, _ topology: Topology, _ description: MemberDescription,
+        _ past: DirectoryHistory, _ topology: Topology, _ description: MemberDescription,
         _ configuration: Configuration, _ tls: NodeTLS
     ) throws(StartFailure) {
         guard past.isUnverified, topology.members.count > 1,
@@ -64,7 +64,7 @@ extension Node {
     ///
     /// Going on alone while the operator believes that the node has joined would split the data.
     static func findGrownCluster(
-        _ past: Past, _ configuration: Configuration, _ sockets: NodeSockets,
+        _ past: DirectoryHistory, _ configuration: Configuration, _ sockets: NodeSockets,
         _ description: MemberDescription, _ log: Log
     ) throws(StartFailure) -> Topology? {
         guard let stored = past.topology, stored.members.count == 1,

@@ -85,7 +85,7 @@ extension Node {
     }
 
     static func findTopology(
-        _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout Past,
+        _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout DirectoryHistory,
         _ description: MemberDescription, _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
@@ -216,7 +216,7 @@ extension Node {
     }
 
     static func findNumber(
-        _ past: Past, _ topology: Topology, _ configuration: Configuration
+        _ past: DirectoryHistory, _ topology: Topology, _ configuration: Configuration
     ) throws(StartFailure) -> NodeNumber {
         if let member = topology.member(id: past.nodeID) {
             guard let reason = topology.reasonToEnd(of: member.number) else {
@@ -243,10 +243,10 @@ extension Node {
 
     static func readPast(
         _ facts: NodeFacts, _ storage: RocksDBStorage, _ log: Log
-    ) throws(StartFailure) -> Past {
-        let past: Past
+    ) throws(StartFailure) -> DirectoryHistory {
+        let past: DirectoryHistory
         do throws(StorageError) {
-            past = try Past(facts, storage, now: SystemClock.now())
+            past = try DirectoryHistory(facts, storage, now: SystemClock.now())
         } catch {
             storage.close()
             throw StartFailure(error.description)
@@ -271,7 +271,7 @@ extension Node {
     /// Ends a start that has failed before anything was served: the next one must not take it for a
     /// crash.
     static func abandon(
-        _ storage: RocksDBStorage, _ facts: NodeFacts, _ past: Past, _ log: Log
+        _ storage: RocksDBStorage, _ facts: NodeFacts, _ past: DirectoryHistory, _ log: Log
     ) {
         do throws(StorageError) {
             try facts.store(trustHorizonMs: past.life)

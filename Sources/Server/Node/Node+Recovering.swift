@@ -38,7 +38,8 @@ extension Node {
 
     /// Makes an empty directory that of a member which has lost its own, and returns its log.
     static func resume(
-        as member: Member, _ topology: Topology, _ past: inout Past, _ facts: NodeFacts, _ log: Log
+        as member: Member, _ topology: Topology, _ past: inout DirectoryHistory, _ facts: NodeFacts,
+        _ log: Log
     ) throws(StartFailure) -> RaftStored {
         let consensus: RaftStored
         do throws(StorageError) {

@@ -141,7 +141,7 @@ public final class Node {
 
     private static func makeServices(
         _ store: ConfigurationStore, _ log: Log, _ storage: RocksDBStorage,
-        _ descriptors: Descriptors, _ tls: NodeTLS, _ past: Past, _ topology: Topology,
+        _ descriptors: Descriptors, _ tls: NodeTLS, _ past: DirectoryHistory, _ topology: Topology,
         _ addresses: PeerAddresses, startedNs: UInt64, access: NodeAccess,
         requestStop: @escaping @Sendable () -> Void
     ) throws(StartFailure) -> NodeServices {
@@ -189,7 +189,7 @@ public final class Node {
     }
 
     /// - Parameter grown: a newer topology that a seed has sent.
-    private func startShards(_ past: Past, grown: Topology?) throws(StartFailure) {
+    private func startShards(_ past: DirectoryHistory, grown: Topology?) throws(StartFailure) {
         let hints: [HintAccountRecord]
         let trees: FoundTrees
         let gaps: [PartitionName]
@@ -287,7 +287,7 @@ public final class Node {
     }
 
     /// Listens for members of another cluster before a new one serves.
-    private func found(_ past: Past) throws(StartFailure) {
+    private func found(_ past: DirectoryHistory) throws(StartFailure) {
         let founding = services.founding
         do throws(StorageError) {
             if configuration.isFounding {

@@ -60,7 +60,8 @@ final class NodeServices: Sendable {
 
     init(
         configuration: ConfigurationStore, log: Log, storage: any StorageEngine,
-        descriptors: Descriptors, past: Past, topology: Topology, addresses: PeerAddresses,
+        descriptors: Descriptors, past: DirectoryHistory, topology: Topology,
+        addresses: PeerAddresses,
         startedAt: Now, access: NodeAccess, hosts: [ShardHost],
         mailboxes: [Mailbox<ShardMessage>], tls: NodeTLS,
         fail: @escaping @Sendable (String) -> Never,

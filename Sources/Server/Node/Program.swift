@@ -9,7 +9,7 @@ public enum Program {
     public static func run(_ arguments: [String]) -> Never {
         Lifecycle.shared.begin()
         do {
-            switch try Invocation.parse(arguments, environment: ProgramEnvironment.all) {
+            switch try ServerInvocation.parse(arguments, environment: ProgramEnvironment.all) {
             case .show(let text): StandardOutput.write(text)
             case .serve(let store):
                 let configuration = store.current

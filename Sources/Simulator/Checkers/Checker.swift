@@ -38,7 +38,7 @@ final class Scene {
     var standIns = FallbackUses()
     var flushes = Flushes()
     /// How much of what clients were told was judged, and why the rest was not.
-    var shares = Shares()
+    var shares = CheckerCoverage()
     /// When a node last went on after a pause, or a disk at its usual pace.
     var lastResumeNs: UInt64 = 0
     /// When a process last ended.

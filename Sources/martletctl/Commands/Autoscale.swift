@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let autoscale = Command(
+extension Subcommand {
+    static let autoscale = Subcommand(
         name: "autoscale", synopsis: "autoscale THRESHOLD ...",
         summary: "Add and remove nodes as load changes.",
         details: """

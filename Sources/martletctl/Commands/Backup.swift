@@ -1,7 +1,7 @@
 internal import MartletPlatform
 
-extension Command {
-    static let backup = Command(
+extension Subcommand {
+    static let backup = Subcommand(
         name: "backup", synopsis: "backup DIRECTORY ...",
         summary: "Back up all members while they serve.",
         details: """

@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let balance = Command(
+extension Subcommand {
+    static let balance = Subcommand(
         name: "balance", synopsis: "balance [--period SECONDS]",
         summary: "Show each member's load and suggest weights.",
         details: """

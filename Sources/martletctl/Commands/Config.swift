@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let config = Command(
+extension Subcommand {
+    static let config = Subcommand(
         name: "config", synopsis: "config get|set|rewrite ...",
         summary: "Show or change settings on one node, or change them on all.",
         details: """

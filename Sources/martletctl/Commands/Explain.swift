@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let explain = Command(
+extension Subcommand {
+    static let explain = Subcommand(
         name: "explain", synopsis: "explain KEY",
         summary: "Show a key's replicas and what each one stores.",
         details: """

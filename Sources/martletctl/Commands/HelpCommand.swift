@@ -1,7 +1,7 @@
 internal import MartletPlatform
 
-extension Command {
-    static let help = Command(
+extension Subcommand {
+    static let help = Subcommand(
         name: "help", synopsis: "help [COMMAND]",
         summary: "Show this text, or the help of a command.",
         details: "Prints the list of commands, or how to use one of them.",

@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let hints = Command(
+extension Subcommand {
+    static let hints = Subcommand(
         name: "hints", synopsis: "hints",
         summary: "Show the hints that this node holds for other members.",
         details: """

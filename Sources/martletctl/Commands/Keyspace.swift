@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let keyspace = Command(
+extension Subcommand {
+    static let keyspace = Subcommand(
         name: "keyspace", synopsis: "keyspace list|set|unset",
         summary: "Set replication and quorums by key prefix.",
         details: """

@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let metrics = Command(
+extension Subcommand {
+    static let metrics = Subcommand(
         name: "metrics", synopsis: "metrics [PATTERN]",
         summary: "Show the node's metrics.",
         details: """

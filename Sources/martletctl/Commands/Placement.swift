@@ -2,8 +2,8 @@ internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletPlatform
 
-extension Command {
-    static let placement = Command(
+extension Subcommand {
+    static let placement = Subcommand(
         name: "placement", synopsis: "placement NODE...",
         summary: "Compute a placement without a cluster.",
         details: """

@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let plan = Command(
+extension Subcommand {
+    static let plan = Subcommand(
         name: "plan", synopsis: "plan",
         summary: "Show the rebalancing plan and its cost.",
         details: """
@@ -47,8 +47,8 @@ extension Command {
         replicas are up, or the missing one is forgotten.
         """)
 
-    private static func order(_ name: String, _ summary: String, _ details: String) -> Command {
-        Command(
+    private static func order(_ name: String, _ summary: String, _ details: String) -> Subcommand {
+        Subcommand(
             name: name, synopsis: "\(name) [PLAN]", summary: summary,
             details: """
                 \(details)

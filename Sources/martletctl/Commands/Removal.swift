@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let forget = Command(
+extension Subcommand {
+    static let forget = Subcommand(
         name: "forget", synopsis: "forget [--plan] NODE...",
         summary: "Remove members that are permanently lost.",
         details: """
@@ -22,11 +22,11 @@ extension Command {
             try RemovalText.run("/v1/forget", "Forgotten", invocation)
         })
 
-    static let remove = Command(
+    static let remove = Subcommand(
         name: "remove", synopsis: "remove [--plan] NODE...",
         summary: "Alias for forget.", details: forget.details, run: forget.run)
 
-    static let recover = Command(
+    static let recover = Subcommand(
         name: "recover", synopsis: "recover [--plan] NODE...",
         summary: "Continue after losing a majority of the voters.",
         details: """

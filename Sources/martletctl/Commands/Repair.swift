@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let repair = Command(
+extension Subcommand {
+    static let repair = Subcommand(
         name: "repair", synopsis: "repair [now [NODE]] ...",
         summary: "Show or trigger anti-entropy repair.",
         details: """

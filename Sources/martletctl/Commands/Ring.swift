@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let ring = Command(
+extension Subcommand {
+    static let ring = Subcommand(
         name: "ring", synopsis: "ring [--table]",
         summary: "Show the placement of partitions on nodes.",
         details: """

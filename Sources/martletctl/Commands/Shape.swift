@@ -1,7 +1,7 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
+extension Subcommand {
     static let partitions = shape(
         "partitions", "Q", field: "partitions", "Double the number of partitions.",
         """
@@ -29,8 +29,8 @@ extension Command {
 
     private static func shape(
         _ name: String, _ argument: String, field: String, _ summary: String, _ details: String
-    ) -> Command {
-        Command(
+    ) -> Subcommand {
+        Subcommand(
             name: name, synopsis: "\(name) [--plan] \(argument)", summary: summary,
             details: details
                 + "\nWith --plan, only shows what would move, and whether it would be refused.",

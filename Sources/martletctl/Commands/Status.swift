@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let status = Command(
+extension Subcommand {
+    static let status = Subcommand(
         name: "status", synopsis: "status",
         summary: "Show the node, the cluster and its members.",
         details: """

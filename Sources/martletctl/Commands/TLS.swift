@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let tls = Command(
+extension Subcommand {
+    static let tls = Subcommand(
         name: "tls", synopsis: "tls init [NODE]...",
         summary: "Create a CA and certificates for nodes and clients.",
         details: """

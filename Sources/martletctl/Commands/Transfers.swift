@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let transfers = Command(
+extension Subcommand {
+    static let transfers = Subcommand(
         name: "transfers", synopsis: "transfers",
         summary: "Show the progress of rebalancing.",
         details: """
@@ -25,7 +25,7 @@ extension Command {
         },
         isLast: { TransferText.isLast($0) })
 
-    static let leave = Command(
+    static let leave = Subcommand(
         name: "leave", synopsis: "leave [--plan] NODE...",
         summary: "Decommission nodes: move their data, then remove them.",
         details: """
@@ -49,7 +49,7 @@ extension Command {
                 "/v1/leave", body: body, query: ["leave": nodes.joined(separator: ",")])
         })
 
-    static let weigh = Command(
+    static let weigh = Subcommand(
         name: "weigh", synopsis: "weigh [--plan] NODE WEIGHT",
         summary: "Change a member's share of the data.",
         details: """
@@ -70,7 +70,7 @@ extension Command {
                 "/v1/weigh", body: body, query: ["node": words[0], "weight": words[1]])
         })
 
-    static let zone = Command(
+    static let zone = Subcommand(
         name: "zone", synopsis: "zone [--plan] NODE ZONE",
         summary: "Move a member to another failure domain.",
         details: """
@@ -87,7 +87,7 @@ extension Command {
                 "/v1/zone", body: body, query: ["node": words[0], "zone": words[1]])
         })
 
-    static let replace = Command(
+    static let replace = Subcommand(
         name: "replace", synopsis: "replace DEAD NEW",
         summary: "Replace a lost member with a new one.",
         details: """

@@ -1,8 +1,8 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let upgrade = Command(
+extension Subcommand {
+    static let upgrade = Subcommand(
         name: "upgrade", synopsis: "upgrade status|finalize",
         summary: "Show each node's build, or finish a rolling upgrade.",
         details: """

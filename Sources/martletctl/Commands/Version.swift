@@ -2,8 +2,8 @@ internal import MartletBuild
 internal import MartletEssentials
 internal import MartletPlatform
 
-extension Command {
-    static let version = Command(
+extension Subcommand {
+    static let version = Subcommand(
         name: "version", synopsis: "version",
         summary: "Show the versions of martletctl and of the node.",
         details: "Prints the version of this program, and of the node if it answers.",

@@ -1,6 +1,6 @@
 /// How much of what was acknowledged some checker has held against its rule, and how often each
 /// checker has looked away, and why.
-struct Shares {
+struct CheckerCoverage {
     /// The numbers of the requests that were judged. Looked up and never iterated.
     private var judged: Set<UInt64> = []
     /// By what they were judged; a request may count under several.

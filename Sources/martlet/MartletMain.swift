@@ -2,7 +2,7 @@ internal import MartletPlatform
 internal import MartletServer
 
 /// The server: `martlet [FILE] [--NAME VALUE]…`.
-@main struct Martlet {
+@main struct MartletMain {
     static func main() {
         StopSignals.hold()
         HugePages.restartWithThem()

@@ -4,7 +4,7 @@ internal import MartletRESP
 
 /// One connection of a client to a Redis server: sends commands, and hands every reply to the
 /// client with the operation that it belongs to. Reconnects by itself. Confined to its loop.
-final class Lane: StreamHandler {
+final class ServerConnection: StreamHandler {
     /// How long to wait before a connection is tried again: servers that restart need a moment.
     private static let reconnectMs: UInt64 = 100
     private static let connectMsMax: UInt64 = 5000
@@ -19,7 +19,7 @@ final class Lane: StreamHandler {
     private var handshakeRepliesMissing = 0
     private var output: [UInt8] = []
     /// What was sent and not answered, from `head` on.
-    private var inFlight: [Operation] = []
+    private var inFlight: [WorkloadOperation] = []
     private var head = 0
     /// The beginning of a reply whose rest is still to come.
     private var carry: [UInt8] = []
@@ -43,14 +43,14 @@ final class Lane: StreamHandler {
     // MARK: Sending
 
     /// Queues what asks for `operation` until `flush`.
-    func append(_ operation: Operation) {
+    func append(_ operation: WorkloadOperation) {
         client.driver.writer.append(
             operation, keyCount: client.driver.options.keyCount, to: &output)
         inFlight.append(operation)
     }
 
     /// Queues ASKING, which lets the next command through while its slot is being moved.
-    func appendAsking(for operation: Operation) {
+    func appendAsking(for operation: WorkloadOperation) {
         output += Self.asking
         var control = operation
         control.part = .asking

@@ -3,7 +3,7 @@ internal import MartletEssentials
 internal import MartletPlatform
 
 /// One subcommand: what it is called, what it is for, and what it does.
-struct Command: Sendable {
+struct Subcommand: Sendable {
     let name: String
     /// The arguments, as the help shows them: `explain KEY`.
     let synopsis: String
@@ -17,7 +17,7 @@ struct Command: Sendable {
     var isLast: @Sendable (String) -> Bool = { _ in false }
 
     /// In the order of the help.
-    static let all: [Command] = [
+    static let all: [Subcommand] = [
         status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
         backup, upgrade, autoscale, balance, config, metrics, placement, tls, version, help,
@@ -40,7 +40,7 @@ struct Command: Sendable {
 
 /// A command with what it was given.
 struct CommandInvocation {
-    let command: Command
+    let command: Subcommand
     let words: [String]
     let client: AdminClient
     let wantsJSON: Bool

@@ -2,7 +2,7 @@ internal import MartletBuild
 internal import MartletPlatform
 
 /// What `martlet` was asked to do: `martlet [FILE] [--NAME VALUE]…`.
-public enum Invocation: Sendable {
+public enum ServerInvocation: Sendable {
     /// Run the server.
     case serve(ConfigurationStore)
     /// Print this and be done: `--help`, `--version`, `--print-config`.
@@ -13,7 +13,7 @@ public enum Invocation: Sendable {
     /// The command line overrides the environment, which overrides the file.
     public static func parse(
         _ arguments: [String], environment: [String: String] = [:]
-    ) throws(ConfigurationError) -> Invocation {
+    ) throws(ConfigurationError) -> ServerInvocation {
         var path: String?
         var flags: [Assignment] = []
         if let place = arguments.firstIndex(where: { $0.unicodeScalars.contains("\u{FFFD}") }) {

@@ -1,7 +1,7 @@
 internal import MartletEssentials
 
 /// What a node in doubt has found out.
-struct Doubt: Sendable {
+struct LogVerification: Sendable {
     /// The first answer of a node. Later ones add nothing to what the old node has promised,
     /// and a log that grows all the time would never be reached. Any answer is as valid as the
     /// first, so one with an older log replaces it: that node may have been restored as well.

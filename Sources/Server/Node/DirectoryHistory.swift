@@ -6,7 +6,7 @@ internal import MartletPlatform
 internal import MartletStorage
 
 /// What the data directory tells of this node's past, and what follows for its dots.
-struct Past {
+struct DirectoryHistory {
     private(set) var nodeID: UniqueID
     let topology: Topology?
     /// What the node has agreed to with the others; nil in a new directory, and in one of the first

@@ -4,7 +4,7 @@ internal import Synchronization
 /// Carries commands over the network: a thread with all sockets, to which callers leave messages.
 ///
 /// No caller's thread ever blocks. The thread ends once this is closed, or nobody refers to it.
-final class Network: Carrier {
+final class SocketCarrier: Carrier {
     private let inbox: Inbox
     private let board: Board
 

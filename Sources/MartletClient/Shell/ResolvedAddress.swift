@@ -1,7 +1,7 @@
 internal import Glibc
 
 /// An address as the system's calls take it.
-struct Address {
+struct ResolvedAddress {
     private var storage = sockaddr_storage()
     private let size: socklen_t
 
@@ -10,7 +10,7 @@ struct Address {
     /// A name may take the system seconds to look up; a number takes it none.
     ///
     /// - Parameter isNumber: take numeric addresses only; then a name has none.
-    static func list(of endpoint: Endpoint, isNumber: Bool) -> Result<[Address], Problem> {
+    static func list(of endpoint: Endpoint, isNumber: Bool) -> Result<[ResolvedAddress], Problem> {
         var hints = unsafe addrinfo()
         unsafe hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         unsafe hints.ai_flags = AI_NUMERICSERV | (isNumber ? AI_NUMERICHOST : 0)
@@ -20,10 +20,10 @@ struct Address {
             return .failure(Problem(description: unsafe String(cString: gai_strerror(status))))
         }
         defer { unsafe freeaddrinfo(answer) }
-        var addresses: [Address] = []
+        var addresses: [ResolvedAddress] = []
         var next = unsafe answer
         while let info = unsafe next {
-            if let address = unsafe Address(info.pointee) { addresses.append(address) }
+            if let address = unsafe ResolvedAddress(info.pointee) { addresses.append(address) }
             unsafe next = info.pointee.ai_next
         }
         return .success(addresses)
