@@ -20,7 +20,7 @@ import Testing
                 sessionCommands += 1
                 #expect(
                     CommandTable.reply(to: found, arguments) != nil
-                        || SessionCommands.canCarryOut(found),
+                        || SessionCommands.handlers[Int(found.rawValue)] != nil,
                     "nobody carries out \(spec.name) with \(count) words")
             }
         }

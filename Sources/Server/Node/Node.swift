@@ -276,7 +276,7 @@ public final class Node {
             for socket in sockets.clients {
                 let listener = try accept(socket) { accepted in
                     guard let seat = services.seat(for: accepted) else { return nil }
-                    return { $0.clients.sessions.accept(accepted, seat, desk: $0.clients) }
+                    return { $0.clients.accept(accepted, seat) }
                 }
                 clientListeners.append(listener)
             }

@@ -30,7 +30,6 @@ final class ClientPause {
 
     func add(_ session: ClientSession) { waiting.append(session) }
 
-    /// The client has gone.
     func remove(_ session: ClientSession) { waiting.removeAll { $0 === session } }
 
     /// Lets everybody go on.

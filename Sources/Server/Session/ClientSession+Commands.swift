@@ -9,41 +9,35 @@ extension ClientSession {
     func begin(_ id: CommandID, _ arguments: [[UInt8]]) {
         info.lastCommand = id
         guard SessionCommands.runsAlone(id) else { return run(id, arguments) }
-        guard pending.isEmpty else {
-            isAlone = true
-            held = (id, arguments)
-            return
-        }
+        guard pending.isEmpty else { return transition(.commandHeld(id, arguments: arguments)) }
         runAlone(id, arguments)
     }
 
-    private func runAlone(_ id: CommandID, _ arguments: [[UInt8]]) {
+    /// Runs a command that neither overtakes others nor is overtaken.
+    func runAlone(_ id: CommandID, _ arguments: [[UInt8]]) {
+        invariant(pending.isEmpty, "a command that runs alone started beside others")
         run(id, arguments)
-        if !pending.isEmpty { isAlone = true }
+        holdBack()
     }
 
-    /// A command of this client waits for its turn, and those after it would, too.
+    /// Starts no more commands until those in flight are answered.
     func holdBack() {
-        if !pending.isEmpty { isAlone = true }
+        if !pending.isEmpty { pending.hasBarrier = true }
     }
 
-    /// The command after `CLIENT REPLY SKIP`: nothing else is taken until its reply was dropped.
+    /// The command after `CLIENT REPLY SKIP`: no other starts until its reply has been dropped.
     func beginSkipped() {
-        replyMode = .skipThis
-        isAlone = true
+        options.replyMode = .skipThis
+        pending.hasBarrier = true
     }
 
-    /// Everything before is answered: goes on with the command that waited for that, if one did.
-    func leaveSolitude() {
+    /// Everything before the barrier is answered. A running transaction keeps it for its next step.
+    func passBarrier() {
         guard transaction.execution == nil else {
             return TransactionCommands(session: self).goOn()
         }
-        isAlone = false
-        if replyMode == .skipThis { replyMode = .on }
-        guard let command = held else { return }
-        held = nil
-        pending.command = command.id
-        runAlone(command.id, command.arguments)
+        pending.hasBarrier = false
+        if options.replyMode == .skipThis { options.replyMode = .on }
     }
 
     // MARK: The commands
@@ -56,8 +50,8 @@ extension ClientSession {
     private func run(_ id: CommandID, _ arguments: [[UInt8]]) {
         // Also within `EXEC`: what is shown of a command depends on which it is.
         pending.command = id
-        spoken = arguments
-        defer { spoken = [] }
+        input.arguments = arguments
+        defer { input.arguments = [] }
         audit(id, arguments)
         // Each may cost as much as a small command. Some are given another command, or have a bound
         // of their own.
@@ -71,7 +65,7 @@ extension ClientSession {
             return answer(
                 .error("ERR this command takes at most \(Self.argumentBytesMax) bytes"))
         }
-        if id == .command { slotMap.isRouting = true }
+        if id == .command { options.slotMap.isRouting = true }
         if let reply = CommandTable.reply(to: id, arguments) { return answer(reply) }
         SessionCommands.carryOut(id, arguments, for: self)
     }

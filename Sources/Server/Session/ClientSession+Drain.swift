@@ -18,10 +18,15 @@ struct SessionDrain {
     /// After the half-close, for the client to read and close. An idle one may never do so.
     fileprivate static let lingerTicksMax = 5
 
-    /// This connection has sent `SHUTDOWN`, whose only reply is the exit of the process.
-    var awaitsExit = false
-    /// Once set, nothing more is executed: the rest of a refused `MULTI` must not run by itself.
-    fileprivate var isRefusing = false
+    enum Phase {
+        case serving
+        /// Nothing more is executed: the rest of a refused `MULTI` must not run by itself.
+        case refusing
+        /// This connection has sent `SHUTDOWN`, whose only reply is the exit of the process.
+        case awaitingExit
+    }
+
+    var phase = Phase.serving
     fileprivate var activeSeenNs: UInt64 = 0
     fileprivate var quietTicks = 0
     fileprivate var refusingTicks = 0
@@ -45,13 +50,13 @@ extension ClientSession {
     /// Whether a command that arrives during the drain is to be refused.
     func drainRefuses(_ command: CommandID?) -> Bool {
         guard command != .quit else { return false }
-        if shutdown.isRefusing { return true }
+        if drain.phase == .refusing { return true }
         return transaction.queued == nil && !Self.servedWhileDraining.contains { $0 == command }
     }
 
     func refuseForDrain() {
         announceDrain()
-        shutdown.isRefusing = true
+        drain.phase = .refusing
         transaction.forget(desk.node)
         answer(Self.drainRefusal)
     }
@@ -59,34 +64,36 @@ extension ClientSession {
     /// Pushes `["draining"]` to a client that has said `RINGWATCH`, behind the reply to the last
     /// command that is executed. The client can send all later ones elsewhere at once.
     private func announceDrain() {
-        guard ringWatch != nil, encoder.version == .three, !shutdown.isRefusing else { return }
-        shutdown.isRefusing = true
+        // Other clients cannot take a push, or have had it.
+        guard options.ringWatch != nil, options.encoder.version == .three, drain.phase == .serving
+        else { return }
+        drain.phase = .refusing
         let command = exchange(&pending.command, with: nil)
         answer(.push([.bulk("draining")]))
         pending.command = command
     }
 
     func drainTicked() -> DrainState {
-        guard let stream, !shutdown.awaitsExit else { return .finished }
-        guard pending.isEmpty, held == nil, transaction.execution == nil else {
-            (shutdown.quietTicks, shutdown.refusingTicks) = (0, 0)
+        guard !state.isClosed, drain.phase != .awaitingExit else { return .finished }
+        guard pending.isEmpty, !state.isAwaitingReplies, transaction.execution == nil else {
+            (drain.quietTicks, drain.refusingTicks) = (0, 0)
             return .busy
         }
-        if isClosing {
-            if stream.queuedBytes == 0 { shutdown.lingerTicks += 1 }
-            return shutdown.lingerTicks > SessionDrain.lingerTicksMax ? .finished : .open
+        if !state.isOpen {
+            if stream.queuedBytes == 0 { drain.lingerTicks += 1 }
+            return drain.lingerTicks > SessionDrain.lingerTicksMax ? .finished : .open
         }
         if transaction.queued == nil { announceDrain() }
-        shutdown.quietTicks = lastActiveNs == shutdown.activeSeenNs ? shutdown.quietTicks + 1 : 0
-        shutdown.activeSeenNs = lastActiveNs
-        shutdown.refusingTicks += 1
+        drain.quietTicks = activity.lastReadNs == drain.activeSeenNs ? drain.quietTicks + 1 : 0
+        drain.activeSeenNs = activity.lastReadNs
+        drain.refusingTicks += 1
         let isDue =
-            shutdown.quietTicks >= SessionDrain.quietTicksMax
-            || shutdown.refusingTicks >= SessionDrain.refusingTicksMax
+            drain.quietTicks >= SessionDrain.quietTicksMax
+            || drain.refusingTicks >= SessionDrain.refusingTicksMax
         // While reading is paused, commands are waiting for their refusal.
         guard isDue, !stream.isReadingPaused else { return .open }
         announceDrain()
-        isClosing = true
+        transition(.closeRequested(.normal))
         flush()
         stream.closeWhenHeard(bytesMax: .max)
         return .open

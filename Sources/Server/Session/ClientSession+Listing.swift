@@ -10,7 +10,7 @@ extension ClientSession {
         let ageSeconds = (desk.loop.now.monotonicNs - info.connectedNs) / 1_000_000_000
         let who =
             "id=\(info.id) addr=\(info.address) laddr=\(info.localAddress)"
-            + " fd=\(stream?.descriptor ?? -1) name=\(info.name)"
+            + " fd=\(stream.descriptor) name=\(info.name)"
         let state = " age=\(ageSeconds) idle=\(idleSeconds) flags=\(flags)"
         let queued = transaction.queued?.commands.count ?? -1
         let words = " db=0 sub=0 psub=0 ssub=0 multi=\(queued) watch=\(transaction.watches.count)"
@@ -22,16 +22,16 @@ extension ClientSession {
             " tot-mem=\(heldBytes) events=r cmd=\(info.commandName)"
             + " user=\(String(decoding: user.name, as: UTF8.self)) redir=-1"
         let client =
-            " resp=\(encoder.version == .three ? 3 : 2) lib-name=\(info.libraryName)"
+            " resp=\(options.encoder.version == .three ? 3 : 2) lib-name=\(info.libraryName)"
             + " lib-ver=\(info.libraryVersion)"
         return who + state + words + input + output + all + client
     }
 
     private var flags: String {
         var flags = ""
-        if monitoring != .off { flags += "O" }
+        if mode != .normal { flags += "O" }
         if transaction.queued != nil { flags += "x" }
-        if isClosing { flags += "c" }
+        if !state.isOpen { flags += "c" }
         if info.isExemptFromEviction { flags += "e" }
         if info.leavesUseUnchanged { flags += "T" }
         return flags.isEmpty ? "N" : flags

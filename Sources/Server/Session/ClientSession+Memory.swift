@@ -2,6 +2,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletPlatform
+internal import MartletRESP
 internal import MartletSettings
 
 // Keeps what all clients together make the node hold within `client-memory`.
@@ -53,10 +54,25 @@ extension ClientDesk {
 }
 
 extension ClientSession {
+    /// Commands in flight are counted in these units, so that small ones do not touch the total
+    /// that all loops share.
+    static let memoryGranularity = 4 << 10
+
     var heldBytes: Int { info.inputBytes + info.outputBytes }
 
+    /// Records what this client's buffers take, and evicts clients if all together take too much.
+    func updateMemoryUsage() {
+        let clients = desk.node.clients
+        let inFlight = pending.bytes / Self.memoryGranularity * Self.memoryGranularity
+        let inputBytes = input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
+        clients.note(info, inputBytes: inputBytes, outputBytes: unreadBytes)
+        if clients.bufferedBytes > desk.configuration.clientMemoryBytesMax {
+            desk.relieveClients()
+        }
+    }
+
     fileprivate var evictionRank: Int {
-        isAuthenticated ? info.isExemptFromEviction ? 2 : 1 : 0
+        access.isAuthenticated ? info.isExemptFromEviction ? 2 : 1 : 0
     }
 
     fileprivate func evict() {
@@ -68,7 +84,6 @@ extension ClientSession {
                 "all_bytes": .integer(node.clients.bufferedBytes),
             ])
         node.clients.noteEviction()
-        release()
-        close()
+        abort()
     }
 }

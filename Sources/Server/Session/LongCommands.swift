@@ -94,17 +94,17 @@ extension ClientSession {
         of progress: PendingReplies.PlanProgress, max: Int = LongCommands.ofCommandMax
     ) -> Int {
         // Nobody brings the replies to a client that has gone, but its command is carried out.
-        let underWayMax = isGone ? Int.max : LongCommands.underWayMax
+        let underWayMax = state.isGone ? Int.max : LongCommands.underWayMax
         var count = 0
         while count < max {
             if let next = progress.beginNext(underWayMax: underWayMax) {
                 submit(next.request, next.sequence)
                 count += 1
-            } else if !isGone || !beginUnheardStage(of: progress) {
+            } else if !state.isGone || !beginUnheardStage(of: progress) {
                 break
             }
         }
-        let isPart = progress.hasUnbegun || isGone && count == max
+        let isPart = progress.hasUnbegun || state.isGone && count == max
         if isPart { desk.longCommands.add(self, progress) }
         return count
     }

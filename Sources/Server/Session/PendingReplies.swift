@@ -91,6 +91,8 @@ struct PendingReplies {
     private(set) var bytes = 0
     /// Which command is being begun.
     var command: CommandID?
+    /// Whether the next command waits until all of these are answered.
+    var hasBarrier = false
 
     init(firstSequence: UInt32) { nextSequence = firstSequence }
 

@@ -18,14 +18,15 @@ extension ClientSession {
     /// Pushes `["ring", epoch]` after a change. Once a second at most, however many steps a move
     /// takes, and not while the client leaves other things unread.
     func tellOfRing() {
-        guard let told = ringWatch, encoder.version == .three, !isClosing, stream?.queuedBytes == 0
+        guard let told = options.ringWatch, options.encoder.version == .three, state.isOpen,
+            stream.queuedBytes == 0
         else { return }
         let current = RingWatch(desk.host)
         guard current != told else { return }
-        ringWatch = current
+        options.ringWatch = current
         var bytes: [UInt8] = []
-        encoder.encode(
+        options.encoder.encode(
             .push([.bulk("ring"), .integer(Int64(clamping: current.epoch))]), into: &bytes)
-        stream?.write(bytes)
+        output.write(bytes, to: stream)
     }
 }

@@ -1,5 +1,4 @@
 internal import MartletEssentials
-internal import MartletPlatform
 internal import MartletRESP
 
 /// The client sessions of one loop, by number. Confined to its loop.
@@ -15,28 +14,26 @@ struct SessionTable {
     /// The pass in which no more clients could be closed to make room: see `relieveClients`.
     var fruitlessReliefNs: UInt64 = 0
 
-    mutating func accept(_ socket: AcceptedSocket, _ seat: ClientSeat, desk: ClientDesk) {
+    mutating func add(
+        _ stream: any ClientStream, _ seat: ClientSeat, desk: ClientDesk
+    ) -> ClientSession {
         let index = free.popLast() ?? sessions.count
         if index == sessions.count {
             sessions.append(nil)
             firstSequences.append(0)
         }
-        guard
-            let session = ClientSession(
-                index: index, firstSequence: firstSequences[index], socket, seat,
-                desk: desk, dirty: dirty)
-        else {
-            free.append(index)
-            return
-        }
+        let session = ClientSession(
+            index: index, firstSequence: firstSequences[index], stream, seat, desk: desk,
+            dirty: dirty)
         sessions[index] = session
         count += 1
+        return session
     }
 
     mutating func forget(_ session: ClientSession) {
-        guard sessions[session.index] === session else { return }
+        invariant(sessions[session.index] === session, "a session left its table twice")
         sessions[session.index] = nil
-        firstSequences[session.index] = session.nextSequence &+ 1
+        firstSequences[session.index] = session.pending.nextSequence &+ 1
         free.append(session.index)
         count -= 1
     }

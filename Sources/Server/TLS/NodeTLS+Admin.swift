@@ -54,7 +54,7 @@ struct PlaintextCounts {
     let peers: Int
 
     init(_ shard: Shard) {
-        clients = shard.clients.sessions.all.count { $0.stream?.isPlaintext ?? false }
+        clients = shard.clients.sessions.all.count { $0.stream.isPlaintext }
         peers = shard.peers.plaintextCount
     }
 }

@@ -9,20 +9,20 @@ internal import MartletRESP
 extension ClientDesk {
     /// Answers OK once every loop publishes its commands, and shows them from then on.
     func addMonitor(_ session: ClientSession, reply number: UInt64) {
-        session.monitoring = .starting
+        session.mode = .startingMonitor
         monitors.append(session)
         node.access.monitors.subscribe(index)
         session.updateScreening()
         node.gather(origin: index, { $0.updateMonitored() }) { desk, _ in
             guard desk.sessions.isWaiting(for: number) else { return }
-            desk.sessions.session(of: RequestNumber(rawValue: number))?.monitoring = .on
+            desk.sessions.session(of: RequestNumber(rawValue: number))?.mode = .monitor
             desk.sessions.complete(number, .ok)
         }
     }
 
     func removeMonitor(_ session: ClientSession) {
-        guard session.monitoring != .off else { return }
-        session.monitoring = .off
+        guard session.mode != .normal else { return }
+        session.mode = .normal
         session.updateScreening()
         monitors.removeAll { $0 === session }
         guard monitors.isEmpty else { return }
@@ -40,8 +40,8 @@ extension ClientDesk {
     /// Shows a command to the monitors of all loops.
     func publish(_ arguments: some RequestArguments, of session: ClientSession) {
         // A client of a Unix domain socket has the socket's path and port 0.
-        let peer = session.stream?.peer
-        let client = peer?.port == 0 ? "unix:\(peer?.host ?? "")" : session.info.address
+        let peer = session.stream.peer
+        let client = peer.port == 0 ? "unix:\(peer.host)" : session.info.address
         guard
             let event = MonitorEvent(
                 arguments, by: session.user, client: client, wallUs: SystemClock.wallUs())
@@ -53,7 +53,7 @@ extension ClientDesk {
 
     private func feedMonitors() {
         let inbox = node.access.monitors.take(index)
-        for session in monitors where session.monitoring == .on {
+        for session in monitors where session.mode == .monitor {
             guard !inbox.hasOverflowed else {
                 node.log.warn(
                     "closed a monitor: commands arrive faster than they can be shown",
@@ -63,7 +63,7 @@ extension ClientDesk {
             }
             let filter = session.user.keyFilter(for: .monitor)
             for event in inbox.events
-            where !session.isClosing && event.isShown(to: session.user, filter: filter) {
+            where session.state.isOpen && event.isShown(to: session.user, filter: filter) {
                 session.push(.simple(event.line))
             }
         }

@@ -9,19 +9,25 @@ internal import Synchronization
 
 /// Authentication and permissions of a connection.
 extension ClientSession {
-    enum Monitoring { case off, starting, on }
+    var user: User { access.user }
+
+    private func setAuthenticated(_ isAuthenticated: Bool) {
+        access.isAuthenticated = isAuthenticated
+        limitsChanged(desk.configuration)
+        updateScreening()
+    }
 
     /// Authenticates the connection as `user`.
     func logIn(as user: User) {
-        self.user = user
+        access.user = user
         setAuthenticated(true)
-        if monitoring != .off, !user.mayRun(.monitor) { desk.removeMonitor(self) }
+        if mode != .normal, !user.mayRun(.monitor) { desk.removeMonitor(self) }
     }
 
     /// Makes the connection the default user's, as a new one is.
     func logOut() {
         desk.removeMonitor(self)
-        user = desk.users.defaultUser
+        access.user = desk.users.defaultUser
         setAuthenticated(user.isOpen)
     }
 
@@ -29,20 +35,18 @@ extension ClientSession {
     /// its passwords leaves its connections open.
     func usersChanged() {
         guard let current = desk.users[user.name], current.id == user.id,
-            monitoring == .off || current.mayRun(.monitor)
+            mode == .normal || current.mayRun(.monitor)
         else {
             // Commands in flight are still answered, such as the one that deleted the user.
-            isClosing = true
-            if pending.isEmpty { finish() }
-            return
+            return closeWhenAnswered()
         }
-        user = current
+        access.user = current
         updateScreening()
     }
 
     func updateScreening() {
-        isScreened =
-            !isAuthenticated || !user.isUnrestricted || desk.isMonitored || monitoring != .off
+        access.isScreened =
+            !access.isAuthenticated || !user.isUnrestricted || desk.isMonitored || mode != .normal
     }
 
     /// Checks the command that is in the parser, and shows it to monitors.
@@ -63,18 +67,18 @@ extension ClientSession {
         let isDeferred =
             transaction.queued != nil
             && (command == .exec || !TransactionCommands.carriedOutAtOnce.contains(command))
-        if desk.isMonitored, !isDeferred { desk.publish(parser, of: self) }
+        if desk.isMonitored, !isDeferred { desk.publish(input.parser, of: self) }
         return true
     }
 
     private func refusal(of command: CommandID) -> Reply? {
         // The default user may have lost its password since the client connected.
-        if !isAuthenticated, user.isOpen { setAuthenticated(true) }
-        guard isAuthenticated || CommandTable.spec(command).flags.contains(.noAuth) else {
+        if !access.isAuthenticated, user.isOpen { setAuthenticated(true) }
+        guard access.isAuthenticated || CommandTable.spec(command).flags.contains(.noAuth) else {
             return .error("NOAUTH Authentication required.")
         }
-        if let refusal = refusalByRules(of: parser) { return refusal }
-        if monitoring != .off,
+        if let refusal = refusalByRules(of: input.parser) { return refusal }
+        if mode != .normal,
             !CommandTable.spec(command).flags.isDisjoint(with: [.write, .readonly])
         {
             return .error("ERR Replica can't interact with the keyspace")

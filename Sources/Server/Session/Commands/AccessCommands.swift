@@ -134,7 +134,7 @@ struct AccessCommands: CommandHandler {
             return answer(.error("ERR MONITOR isn't allowed for DENY BLOCKING client"))
         }
         // Redis does not answer a second one.
-        guard session.monitoring == .off else { return }
+        guard session.mode == .normal else { return }
         desk.addMonitor(session, reply: reserveReply())
     }
 }

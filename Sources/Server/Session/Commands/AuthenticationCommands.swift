@@ -85,7 +85,7 @@ struct AuthenticationCommands: CommandHandler {
         }
         if let user = greeting.user {
             admit(user, greeting.password) { welcome(greeting) }
-        } else if session.isAuthenticated {
+        } else if session.access.isAuthenticated {
             welcome(greeting)
         } else {
             answer(
@@ -133,13 +133,13 @@ struct AuthenticationCommands: CommandHandler {
 
     private func welcome(_ greeting: Greeting) {
         if let name = greeting.name { info.name = String(decoding: name, as: UTF8.self) }
-        if let version = greeting.version { session.encoder.version = version }
+        if let version = greeting.version { session.options.encoder.version = version }
         let mode = desk.configuration.isClusterMode ? "cluster" : "standalone"
         answer(
             .map([
                 .bulk("server"), .bulk("redis"),
                 .bulk("version"), .bulk(Release.redisVersion),
-                .bulk("proto"), .integer(session.encoder.version == .three ? 3 : 2),
+                .bulk("proto"), .integer(session.options.encoder.version == .three ? 3 : 2),
                 .bulk("id"), .integer(info.id),
                 .bulk("mode"), .bulk(mode),
                 .bulk("role"), .bulk("master"),

@@ -85,7 +85,7 @@ struct ClientCommands: CommandHandler {
         }
         // The client that asks must still get its answer.
         let own = info.id
-        if filter.matches(session) { session.isClosing = true }
+        if filter.matches(session) { session.closeAfterReply() }
         let isOld = arguments.count == 3
         answerGathered({ $0.sessions.close(filter, except: own) }) { _, counts in
             Self.killed(counts.reduce(0, +), isOld: isOld)

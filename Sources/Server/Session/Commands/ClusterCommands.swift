@@ -71,7 +71,7 @@ struct ClusterCommands: CommandHandler {
 
     /// The view, for a reply from which the client learns the slot map.
     private func fetchMap() -> ClusterView {
-        session.slotMap.noteFetched(desk.slotMap())
+        session.options.slotMap.noteFetched(desk.slotMap())
         return view
     }
 

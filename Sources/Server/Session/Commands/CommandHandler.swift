@@ -20,7 +20,7 @@ extension CommandHandler {
     var desk: ClientDesk { session.desk }
     var info: ClientInfo { session.info }
     /// What the client has asked for its connection.
-    var consistency: ConsistencyOverride { session.quorums.wanted }
+    var consistency: ConsistencyOverride { session.options.quorums.wanted }
 
     /// Answers the command, in its turn.
     func answer(_ reply: Reply) { session.answer(reply) }

@@ -30,17 +30,17 @@ struct ConnectionCommands: CommandHandler {
 
     /// All before it is answered, and nothing after it is read.
     private func quit() {
-        session.isClosing = true
+        session.closeAfterReply()
         answer(.ok)
     }
 
     /// Answers the epoch of the topology.
     private func watchRing() {
-        guard session.encoder.version == .three else {
+        guard session.options.encoder.version == .three else {
             return answer(.error("ERR RINGWATCH needs push messages: say HELLO 3 first"))
         }
         let watch = RingWatch(desk.host)
-        session.ringWatch = watch
+        session.options.ringWatch = watch
         answer(.integer(Int64(clamping: watch.epoch)))
     }
 
@@ -56,13 +56,13 @@ struct ConnectionCommands: CommandHandler {
     /// As if the client had just connected, except for its id and what it says it is.
     private func reset() {
         session.transaction.forget(desk.node)
-        session.encoder.version = .two
-        session.replyMode = .on
-        session.ringWatch = nil
+        session.options.encoder.version = .two
+        session.options.replyMode = .on
+        session.options.ringWatch = nil
         info.name = ""
         info.isExemptFromEviction = false
         info.leavesUseUnchanged = false
-        session.quorums.wanted = ConsistencyOverride()
+        session.options.quorums.wanted = ConsistencyOverride()
         session.logOut()
         answer(.simple("RESET"))
     }
@@ -71,10 +71,10 @@ struct ConnectionCommands: CommandHandler {
     private func setReplyMode(_ text: [UInt8]) {
         switch Keyword(text) {
         case "on":
-            session.replyMode = .on
+            session.options.replyMode = .on
             answer(.ok)
-        case "off": session.replyMode = .off
-        case "skip": if session.replyMode != .off { session.replyMode = .skipNext }
+        case "off": session.options.replyMode = .off
+        case "skip": if session.options.replyMode != .off { session.options.replyMode = .skipNext }
         default: answer(.error("ERR syntax error"))
         }
     }
@@ -83,7 +83,7 @@ struct ConnectionCommands: CommandHandler {
     /// keyspace.
     private func changeConsistency(_ arguments: [[UInt8]]) {
         do throws(CommandFailure) {
-            session.quorums.wanted = try ConsistencyOverride(
+            session.options.quorums.wanted = try ConsistencyOverride(
                 arguments: arguments, before: consistency)
         } catch {
             return answer(.error(error.text))

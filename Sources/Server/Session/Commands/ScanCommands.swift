@@ -53,7 +53,8 @@ struct ScanCommands: CommandHandler {
 
     private func isStale(_ map: SlotMap?, beginsScan: Bool) -> Bool {
         guard let map else { return false }
-        return session.slotMap.takeStaleness(map, at: desk.host.number, beginsScan: beginsScan)
+        return session.options.slotMap.takeStaleness(
+            map, at: desk.host.number, beginsScan: beginsScan)
     }
 
     private func scan(_ arguments: [[UInt8]], _ map: SlotMap?) {
@@ -70,7 +71,7 @@ struct ScanCommands: CommandHandler {
         if begins, isStale(map, beginsScan: true) { return answer(Self.staleMap) }
         begin(
             .scan, .page(scan),
-            within: map.map { session.slotMap.positions($0, beginsScan: begins) })
+            within: map.map { session.options.slotMap.positions($0, beginsScan: begins) })
     }
 
     private func listKeys(_ arguments: [[UInt8]], _ map: SlotMap?) {
@@ -118,7 +119,7 @@ struct ScanCommands: CommandHandler {
             if walking.filter != nil { scan.keysMax = .max }
             desk.host.keyReader.read(scan, within: walking.runs, consistency) { answer in
                 // Nobody listens any more.
-                guard !session.isGone else { return }
+                guard !session.state.isGone else { return }
                 var answer = answer
                 if let filter = walking.filter, case .page(var page) = answer {
                     page.keys.removeAll { !filter.shows($0) }

@@ -93,7 +93,7 @@ struct ServerCommands: CommandHandler {
         desk.node.log.info("a client requested shutdown", ["client": .text(info.address)])
         // A reply that never comes: nothing more of this client is run.
         _ = deferReply()
-        session.shutdown.awaitsExit = true
+        session.drain.phase = .awaitingExit
         desk.node.requestStop()
     }
 

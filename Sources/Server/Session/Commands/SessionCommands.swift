@@ -3,11 +3,11 @@ internal import MartletEssentials
 
 /// The commands that are not about keys: who carries each out.
 enum SessionCommands {
-    private typealias Handler = @Sendable (ClientSession, [[UInt8]]) -> Void
+    typealias Handler = @Sendable (ClientSession, [[UInt8]]) -> Void
 
     /// By the command's number; nil for those about keys, and for those that the table of commands
     /// answers by itself.
-    private static let handlers: [Handler?] = {
+    static let handlers: [Handler?] = {
         var handlers = [Handler?](repeating: nil, count: CommandID.allCases.count)
         func add<Group: CommandHandler & SendableMetatype>(_: Group.Type) {
             for (id, handler) in Group.handlers {
@@ -27,8 +27,6 @@ enum SessionCommands {
         add(TransactionCommands.self)
         return handlers
     }()
-
-    static func canCarryOut(_ id: CommandID) -> Bool { handlers[Int(id.rawValue)] != nil }
 
     static func carryOut(_ id: CommandID, _ arguments: [[UInt8]], for session: ClientSession) {
         guard let handler = handlers[Int(id.rawValue)] else {

@@ -81,7 +81,9 @@ struct TransactionCommands: CommandHandler {
     /// What `EXEC` needs to know of a command is found out now: at its turn there may be a hundred
     /// thousand of them.
     private func queued(_ invocation: MartletCommands.Invocation) -> QueuedTransaction.Command {
-        let words = (0..<session.parser.argumentCount).map { session.parser.argument($0) }
+        let words = (0..<session.input.parser.argumentCount).map {
+            session.input.parser.argument($0)
+        }
         var slot: UInt16?
         var consistency: ConsistencyOverride?
         if case .key(let request) = invocation {

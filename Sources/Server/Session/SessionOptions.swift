@@ -1,0 +1,20 @@
+internal import MartletRESP
+
+/// What a client has chosen for its connection, and what it has been told about the cluster.
+struct SessionOptions {
+    /// Set by `CLIENT REPLY`.
+    enum ReplyMode { case on, off, skipNext, skipThis }
+
+    /// Has the protocol version of `HELLO`.
+    var encoder = ReplyEncoder(version: .two)
+    var replyMode = ReplyMode.on
+    var quorums: SessionQuorums
+    /// Nil until `RINGWATCH`.
+    var ringWatch: RingWatch?
+    var slotMap: ClientSlotMap
+
+    init(_ desk: ClientDesk) {
+        quorums = SessionQuorums(desk)
+        slotMap = ClientSlotMap(desk.slotMap())
+    }
+}
