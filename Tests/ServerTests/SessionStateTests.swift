@@ -207,6 +207,17 @@ import Testing
         }
     }
 
+    @Test func `input after a protocol error is discarded also when the pass is full`() async throws
+    {
+        try await SessionHarness.run { node in
+            let client = try node.connect()
+            node.desk.turns.note(1 << 20)
+            node.send(["*x", String(repeating: "a", count: 32 << 10)], from: client)
+            #expect(client.stream.ending == .whenHeard)
+            #expect(!client.stream.isReadingPaused)
+        }
+    }
+
     @Test func `a late reply for a killed client does not reach its successor`() async throws {
         try await SessionHarness.run { node in
             let (admin, client) = (try node.connect(), try node.connect())

@@ -22,7 +22,8 @@ extension ClientSession {
         desk.turns.note(inputBytes: count, passNs: desk.loop.now.monotonicNs)
         if desk.turns.isFull {
             desk.loop.limitReads(to: Turns.readBytesWhenFull)
-            if desk.turns.isOver(left: input.unparsedBytes) {
+            // Nothing resumes a closing session, whose stream may be discarding input.
+            if state.isOpen, desk.turns.isOver(left: input.unparsedBytes) {
                 yieldTurn()
                 stream.pauseReading()
             }
