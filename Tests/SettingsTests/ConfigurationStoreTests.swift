@@ -43,10 +43,8 @@ import Testing
         let store = ConfigurationStore(Configuration())
         let heard = Mutex<[Int]>([])
         store.onChange { configuration in heard.withLock { $0.append(configuration.clientsMax) } }
-        let before = store.generation
         #expect(complaint(store, ["maxclients": "5"]) == nil)
         #expect(store.current.clientsMax == 5)
-        #expect(store.generation != before)
         #expect(heard.withLock { $0 } == [5])
     }
 
@@ -56,7 +54,6 @@ import Testing
         #expect(complaint(store, ["maxclients": "5", "listen": "127.0.0.1:1"]) != nil)
         #expect(complaint(store, ["maxclients": "5", "MAXCLIENTS": "6"]) != nil)
         #expect(store.current == Configuration())
-        #expect(store.generation == 0)
         #expect(
             complaint(
                 store,
@@ -97,7 +94,7 @@ import Testing
         try manager.setAttributes([.posixPermissions: 0o600], ofItemAtPath: file.path())
         try manager.createSymbolicLink(at: link, withDestinationURL: file)
 
-        guard case .serve(let store) = try Invocation.parse([link.path()]) else { return }
+        guard case .serve(let store) = try ServerInvocation.parse([link.path()]) else { return }
         try store.set([(name: "maxclients", value: "11"), (name: "password", value: "x")])
         try store.rewrite()
         #expect(
