@@ -255,6 +255,11 @@ public struct TopologyAuthority: Sendable {
         guard !isKnown(proposal.id) else { return }
         // Nor is a node to wait that was let in and does not know: the others may wait for it.
         if case .join(let joiner) = proposal.change, topology.member(id: joiner.id) != nil {
+            // It may have been downgraded since it was admitted.
+            let levels = FeatureLevel.initial...proposal.id.joinerLevel
+            if let reason = topology.featureLevel.refusal(ofNodeSupporting: levels) {
+                return effects.append(.refuse(proposal.id, reason: reason))
+            }
             effects.append(.accept(proposal.id, topology))
             return
         }

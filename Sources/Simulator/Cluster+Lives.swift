@@ -129,6 +129,22 @@ extension Cluster {
         end(index)
     }
 
+    /// Replaces the program by a build of this level, and restarts the node if it runs.
+    func install(_ level: FeatureLevel, on index: Int) {
+        let wasRunning = self[index].isRunning
+        stop(index)
+        // A joining node has no `Process` yet, but the program that sent its request ends here, and
+        // the response is lost with that program's connection.
+        if self[index].disk.facts.topology == nil {
+            for other in nodes where other.index != index {
+                network.breakConnections(index, other.index)
+            }
+        }
+        self[index].highestLevel = level
+        trace.note(.control, self[index].name, "gets a build of level \(level)")
+        if wasRunning { start(index) }
+    }
+
     /// A stopped node's disk is as it was at an earlier moment. What it had taken since is
     /// gone, and the file system tells the next start that it is another directory.
     func putBack(_ index: Int, to earlier: Disk) {

@@ -55,5 +55,7 @@ enum RegressionSeeds {
         // between two replies, a hint for a lost member, a restored single node, a purge and a
         // store in one event, and a backup taken while a partition was streamed.
         19, 23, 46, 47, 54, 57, 68, 75, 76, 91, 93, 1039, 1129, 1172, 5021, 5037, 5120,
+        // The driver delivered a join response to the older build that had replaced the sender.
+        760_000_153, 760_000_582, 760_001_143,
     ]
 }

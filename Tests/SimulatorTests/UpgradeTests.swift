@@ -16,8 +16,7 @@ import Testing
     }
 
     private func restart(_ node: Int, with level: FeatureLevel, in cluster: Cluster) {
-        cluster.stop(node)
-        cluster[node].highestLevel = level
+        cluster.install(level, on: node)
         cluster.start(node)
         cluster.wait(ms: 3000)
     }
@@ -44,6 +43,27 @@ import Testing
         restart(3, with: .highest, in: cluster)
         #expect(cluster[3].disk.facts.topology?.featureLevel == .highest)
         #expect(cluster[3].disk.facts.directoryLevel == .highest)
+        #expect(scene.findings == [])
+    }
+
+    @Test func `a node that is downgraded during its join stays out until it is upgraded`() throws {
+        let scene = try mixedCluster()
+        let cluster = scene.cluster
+        restart(3, with: .highest, in: cluster)
+        #expect(finalize(cluster) == [.highest, .highest, .highest])
+        cluster.addNode()
+        cluster.governance.join(4, at: 1)
+        restart(4, with: .initial, in: cluster)
+        #expect(cluster[1].disk.facts.topology?.members.count == 4)
+
+        cluster.governance.join(4, at: 1)
+        cluster.wait(ms: 3000)
+        #expect(!cluster[4].isRunning)
+
+        cluster.install(.highest, on: 4)
+        cluster.governance.join(4, at: 1)
+        cluster.wait(ms: 3000)
+        #expect(cluster[4].isRunning)
         #expect(scene.findings == [])
     }
 

@@ -79,16 +79,11 @@ final class Upgrades {
         scene.fail(.everythingWorksAgain, "the upgrade cannot be finalized")
     }
 
-    /// Replaces the program, and restarts the node if it runs.
     private func install(_ level: FeatureLevel, on machine: Machine) {
         // The previous release refuses a raised directory, so the operator cannot go back.
         guard machine.disk.facts.directoryLevel <= level else { return }
-        let wasRunning = machine.isRunning
-        cluster.stop(machine.index)
-        machine.highestLevel = level
         made.add((level == .highest ? Action.upgrade : .downgrade).rawValue)
-        cluster.trace.note(.control, machine.name, "gets a build of level \(level)")
-        if wasRunning { cluster.start(machine.index) }
+        cluster.install(level, on: machine.index)
     }
 
     private func finalize(at machine: Machine) {
