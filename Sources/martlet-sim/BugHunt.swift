@@ -15,6 +15,8 @@ struct BugHunt: Sendable {
     private let bugs: [PlantedBug]
     private let firstSeed: UInt64
     private let kind: RunKind?
+    private let recordPath: String?
+    private let recorded: SeedRecord
 
     init(_ options: Options) throws(Failure) {
         if let name = options.bug {
@@ -24,6 +26,12 @@ struct BugHunt: Sendable {
         }
         firstSeed = options.firstSeed ?? 1
         kind = options.kind
+        recordPath = options.recordPath
+        var record = try recordPath.map(SeedRecord.read) ?? SeedRecord()
+        record.seeds = record.seeds.filter { entry in
+            PlantedBug.all.contains { $0.name == entry.key }
+        }
+        recorded = record
     }
 
     static func bug(named name: String) throws(Failure) -> PlantedBug {
@@ -43,12 +51,12 @@ struct BugHunt: Sendable {
     }
 
     private func hunt(jobs: Int) -> [Outcome] {
-        let outcomes = Outcomes(count: bugs.count)
+        let outcomes = Outcomes(count: bugs.count, record: recorded)
         let pool = WorkerPool(name: "sim", threads: jobs, queueMax: bugs.count)
         // The rarest first, so that no thread is left alone with one at the end.
         for (index, bug) in bugs.enumerated().sorted(by: { $0.1.seedsMax > $1.1.seedsMax }) {
             _ = pool.submit {
-                let outcome = outcome(of: bug)
+                let outcome = outcome(of: bug, outcomes)
                 let count = outcomes.set(index, outcome)
                 Output.complain("\(count) of \(bugs.count): \(progress(of: bug, outcome))\n")
             }
@@ -60,8 +68,20 @@ struct BugHunt: Sendable {
     /// What the threads have found so far.
     private final class Outcomes: Sendable {
         private let found: Mutex<[Outcome?]>
+        private let record: Mutex<SeedRecord>
 
-        init(count: Int) { found = Mutex([Outcome?](repeating: nil, count: count)) }
+        init(count: Int, record: SeedRecord) {
+            found = Mutex([Outcome?](repeating: nil, count: count))
+            self.record = Mutex(record)
+        }
+
+        /// Writes the file at once, so that an interrupted search keeps what it has found.
+        func save(_ seed: UInt64, of bug: PlantedBug, to path: String) throws {
+            try record.withLock {
+                $0.seeds[bug.name] = seed
+                try $0.write(to: path)
+            }
+        }
 
         /// Returns how many there are now.
         func set(_ index: Int, _ outcome: Outcome) -> Int {
@@ -74,9 +94,13 @@ struct BugHunt: Sendable {
         var all: [Outcome] { found.withLock { $0.map { $0 ?? .missed } } }
     }
 
-    private func outcome(of bug: PlantedBug) -> Outcome {
+    private func outcome(of bug: PlantedBug, _ outcomes: Outcomes) -> Outcome {
         do {
-            return try bug.hunt(firstSeed: firstSeed, in: kind).map { .caught($0) } ?? .missed
+            let caught = try bug.hunt(
+                firstSeed: firstSeed, in: kind, tryingFirst: recorded.seeds[bug.name])
+            guard let caught else { return .missed }
+            if let recordPath { try outcomes.save(caught.seed, of: bug, to: recordPath) }
+            return .caught(caught)
         } catch {
             return .trouble("bug \(bug.name): \(error)")
         }

@@ -25,6 +25,8 @@ struct Options: Sendable, Equatable {
     var wantsAllPairs = false
     /// The one deliberate bug to hunt for.
     var bug: String?
+    /// The file with the seeds that last found each bug.
+    var recordPath: String?
     var wantsHelp = false
     var wantsVersion = false
 
@@ -55,6 +57,8 @@ struct Options: Sendable, Equatable {
           --jobs J          run J seeds at once (default: one per CPU)
           --bugs            inject each known bug in turn, and check that it is found
           --bug NAME        the same with one of them; with --seed: run that seed with it
+          --record FILE     with --bugs or --bug: first try the seed that FILE lists for each bug,
+                            and write the seeds that found the bugs to FILE
           --json            print the summary as JSON
           --help, -h        print this
           --version         print the version
@@ -100,6 +104,7 @@ struct Options: Sendable, Equatable {
 
     private static let valued = [
         "--seeds", "--seconds", "--kind", "--first-seed", "--seed", "--events", "--jobs", "--bug",
+        "--record",
     ]
 
     private mutating func takeFlag(_ name: String) throws(Failure) -> Bool {
@@ -132,6 +137,7 @@ struct Options: Sendable, Equatable {
         case "--bug":
             bug = value
             wantsBugs = true
+        case "--record": recordPath = value
         case "--events": events = try Self.number(name, value, 1...1_000_000)
         default: jobs = try Self.number(name, value, 1...1024)
         }
@@ -144,9 +150,11 @@ struct Options: Sendable, Equatable {
             ("--bugs", "--seconds"), ("--bug", "--bugs"),
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
+            ("--record", "--seed"), ("--record", "--kind"),
         ] where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
+        if recordPath != nil, !wantsBugs { throw .usage("'--record' needs '--bugs' or '--bug'") }
         if wantsTrace, seed == nil { throw .usage("'--trace' needs '--seed'") }
     }
 

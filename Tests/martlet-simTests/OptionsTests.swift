@@ -34,6 +34,7 @@ import Testing
         let kinds = "data or agreement or pipelines or flushes or restores or moves"
         #expect(complaint("--kind", "x") == "'--kind' is \(kinds)")
         #expect(complaint("--trace") == "'--trace' needs '--seed'")
+        #expect(complaint("--record", "f") == "'--record' needs '--bugs' or '--bug'")
         let both = "'--seed' and '--seeds' exclude each other"
         #expect(complaint("--seed", "1", "--seeds", "2") == both)
     }
@@ -41,7 +42,7 @@ import Testing
     @Test func `every option is in the help`() {
         let names = [
             "seeds", "seconds", "kind", "first-seed", "seed", "trace", "events", "jobs", "bugs",
-            "bug", "all-pairs",
+            "bug", "all-pairs", "record",
         ]
         for name in names {
             #expect(Options.help.contains("  --\(name) "))

@@ -47,8 +47,16 @@ public struct PlantedBug: Sendable {
 
     /// Runs seeds until one of `checkers` reports a finding; nil if none does in `seedsMax` seeds.
     ///
-    /// - Parameter kind: the only one to look in; nil for those that are likely to show it.
-    public func hunt(firstSeed: UInt64, in kind: RunKind? = nil) throws -> Catch? {
+    /// - Parameters:
+    ///   - firstSeed: where the search begins.
+    ///   - kind: the only one to look in; nil for those that are likely to show it.
+    ///   - knownSeed: one that found the bug earlier. There is no search if it still does.
+    public func hunt(
+        firstSeed: UInt64, in kind: RunKind? = nil, tryingFirst knownSeed: UInt64? = nil
+    ) throws -> Catch? {
+        if let knownSeed, let finding = try finding(with: knownSeed) {
+            return Catch(seed: knownSeed, seeds: 1, finding: finding)
+        }
         let kinds = kind.map { [$0] } ?? kinds
         var seeds = 0
         var seed = firstSeed
@@ -56,14 +64,17 @@ public struct PlantedBug: Sendable {
             defer { seed &+= 1 }
             guard kinds.contains(RunKind(of: seed)) else { continue }
             seeds += 1
-            let result = try run(seed: seed)
-            guard let finding = firstCounted(among: result.findings) else { continue }
-            // A run that breaks without the mistake, too, shows nothing of it.
-            guard try SimulationResult(running: seed, with: mistake.avoided).findings.isEmpty
-            else { continue }
+            guard let finding = try finding(with: seed) else { continue }
             return Catch(seed: seed, seeds: seeds, finding: finding)
         }
         return nil
+    }
+
+    private func finding(with seed: UInt64) throws -> Finding? {
+        guard let finding = firstCounted(among: try run(seed: seed).findings) else { return nil }
+        // A run that breaks without the mistake, too, shows nothing of it.
+        let control = try SimulationResult(running: seed, with: mistake.avoided)
+        return control.findings.isEmpty ? finding : nil
     }
 
     /// The first finding that counts as having found this bug.
