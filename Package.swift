@@ -65,6 +65,13 @@ extension Target {
         exclude += inputs
         return self
     }
+
+    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
+    func skippingExclusivityChecks() -> Target {
+        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
+        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
+        return self
+    }
 }
 
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
@@ -192,7 +199,8 @@ let package = Package(
                 "Hashing",
                 "Histories", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
                 "Records",
-            ]),
+            ]
+        ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.

@@ -24,11 +24,11 @@ extension Cluster {
     }
 
     func planPass(_ index: Int, _ shard: Int) {
-        guard let process = self[index].process, process.shards[shard].passPlannedNs == nil
-        else { return }
-        process.shards[shard].passPlannedNs = timeNs
-        let place = LoopID(node: index, life: self[index].life, shard: shard)
-        let leastMs = self[index].passMsMin
+        let machine = self[index]
+        guard let state = machine.process?.shards[shard], state.passPlannedNs == nil else { return }
+        state.passPlannedNs = timeNs
+        let place = LoopID(node: index, life: machine.life, shard: shard)
+        let leastMs = machine.passMsMin
         let delayNs = random.durationNs(upToMs: weather.passMs + leastMs)
         plan(.pass(place), inNs: UInt64(leastMs) * 1_000_000 + delayNs)
     }
@@ -36,20 +36,17 @@ extension Cluster {
     /// One pass of a loop.
     func runPass(_ place: LoopID) {
         guard isAlive(place), let process = self[place.node].process else { return }
-        let (index, shard) = (place.node, place.shard)
-        let sinceNs = process.shards[shard].passPlannedNs ?? timeNs
-        process.shards[shard].passPlannedNs = nil
+        let state = process.shards[place.shard]
+        let sinceNs = state.passPlannedNs ?? timeNs
+        state.passPlannedNs = nil
         // One that stands still comes to it after its pass.
-        guard process.shards[shard].passNow == nil else { return }
-        let now = now(index)
-        process.shards[shard].passNow = now
-        process.shards[shard].clockReadNs = timeNs
-        process.shards[shard].plane.notePass(ns: timeNs - sinceNs, now: now)
-        let inputs = process.shards[shard].inbox
-        process.shards[shard].inbox = []
-        for input in inputs { process.shards[shard].work.append(.receive(input)) }
-        process.shards[shard].work.append(contentsOf: LoopWork.passEnd)
-        loop(process, index, shard).goOn()
+        guard state.passNow == nil else { return }
+        let now = now(place.node)
+        state.passNow = now
+        state.clockReadNs = timeNs
+        state.plane.notePass(ns: timeNs - sinceNs, now: now)
+        state.queuePass()
+        loop(process, place.node, place.shard).goOn()
     }
 
     /// A loop that has stood still goes on.

@@ -20,15 +20,15 @@ final class Cluster {
 
     /// What is planned.
     enum Happening {
-        case arrival(Network.Envelope)
+        indirect case arrival(Network.Envelope)
         case pass(LoopID)
         /// A shard's timer.
         case wake(LoopID, atNs: UInt64)
         /// A loop that stood still goes on; so does a process.
         case stallEnd(LoopID)
         case resume(node: Int)
-        case read(LoopID, NodeLoop.Reading)
-        case scanned(LoopID, ReadToken, ScanOutcome)
+        indirect case read(LoopID, NodeLoop.Reading)
+        indirect case scanned(LoopID, ReadToken, ScanOutcome)
         /// A worker has done something for a loop, or a timer of its has run down.
         case due(LoopID, () -> Void)
         /// A worker has written batches that the loop did not wait for.
@@ -62,7 +62,6 @@ final class Cluster {
     }
 
     static let clusterID = UniqueID(high: 0xC1, low: 0x05)
-    static let dataTickMs = DataPlane.tickMs
     /// Wall clocks begin here, so that actor epochs are short to read.
     static let wallStartMs: UInt64 = 1_000_000
 
@@ -166,12 +165,10 @@ final class Cluster {
     /// A node's clocks: its monotonic one, and what it takes for the members' common one.
     func now(_ index: Int) -> Now {
         let machine = machineNow(index)
-        guard let clock = self[index].process?.clock else { return machine }
-        let trusts = options.bug == .trustsOwnClock
-        let wallMs = trusts ? machine.wallMs : clock.commonMs(atNs: machine.monotonicNs)
-        if clock.isSettled(nowNs: machine.monotonicNs), clock.judgement == .sound {
-            clockErrors.note(Int64(wallMs) - Int64(trueMs))
-        }
+        guard let process = self[index].process else { return machine }
+        let (commonMs, isSound) = process.clock.read(atNs: machine.monotonicNs)
+        let wallMs = options.bug == .trustsOwnClock ? machine.wallMs : commonMs
+        if isSound { clockErrors.note(Int64(wallMs) - Int64(trueMs)) }
         return Now(monotonicNs: machine.monotonicNs, wallMs: wallMs)
     }
 
@@ -271,8 +268,8 @@ final class Cluster {
         let ticksControl = ticks % (options.controlTickMs / DataPlane.tickMs) == 0
         let ticksClock = ticks % (CommonClock.tickMs / DataPlane.tickMs) == 0
         let ticksDetector = ticks % (FailureDetector.tickMs / DataPlane.tickMs) == 0
-        for index in nodes.indices.map({ $0 + 1 })
-        where self[index].isRunning && !self[index].isPaused {
+        for machine in nodes where machine.isRunning && !machine.isPaused {
+            let index = machine.index
             for shard in 0..<shardCount(index) { post(.ticked, to: index, shard: shard) }
             if ticksControl {
                 governance.control(.ticked, at: index)
@@ -289,9 +286,8 @@ final class Cluster {
 
     private func carryOut(_ happening: Happening) {
         if case .resume(let index) = happening { return resume(index) }
-        if self[happening.node].isPaused {
-            return self[happening.node].waiting.append(happening)
-        }
+        let machine = self[happening.node]
+        if machine.isPaused { return machine.waiting.append(happening) }
         switch happening {
         case .arrival(let envelope): mail.arrive(envelope)
         case .pass(let place): runPass(place)
@@ -333,5 +329,12 @@ final class Cluster {
                 admin: "127.0.0.1:\(7002 + 10 * index)"),
             zone: zones == 0 ? "" : "zone-\(index % zones)", weight: MemberDescription.weightDefault
         )
+    }
+}
+
+extension CommonClock {
+    /// Mutating, so that the compiler reads the clock in place instead of copying it.
+    fileprivate mutating func read(atNs nowNs: UInt64) -> (commonMs: UInt64, isSound: Bool) {
+        (commonMs(atNs: nowNs), isSettled(nowNs: nowNs) && judgement == .sound)
     }
 }

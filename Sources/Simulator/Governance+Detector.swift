@@ -50,11 +50,11 @@ extension Governance {
         _ message: DetectorMessage, from index: Int, to target: Int, _ connection: Connection,
         isAnswer: Bool
     ) {
-        guard let plane = cluster[index].process?.shards[0].plane else { return }
+        guard let epoch = cluster[index].process?.shards[0].plane.epoch else { return }
         let packed = PeerMessage.control(ControlMessage.detector(message).encoded())
         var writer = PeerFrameWriter()
         writer.append(packed)
-        let header = cluster.header(index, epoch: plane.epoch)
+        let header = cluster.header(index, epoch: epoch)
         cluster.mail.dispatch(
             Network.Envelope(
                 from: index, to: target, connection: connection, isAnswer: isAnswer,

@@ -7,14 +7,14 @@ internal import MartletRESP
 
 /// Control planes: their messages, and that nothing follows a topology before it is stored.
 struct Governance {
-    unowned let cluster: Cluster
+    let cluster: Cluster
 
     func control(_ event: ControlPlane.Event, at index: Int) {
-        guard cluster[index].isRunning else { return }
+        guard let process = cluster[index].process else { return }
         var effects: [ControlPlane.Effect] = []
         let now = cluster.now(index)
-        cluster[index].process?.control.apply(event, now: now, into: &effects)
-        cluster[index].process?.controlQueue.append(effects)
+        process.control.apply(event, now: now, into: &effects)
+        process.controlQueue.append(effects)
         runControlEffects(index)
     }
 
@@ -26,7 +26,7 @@ struct Governance {
     }
 
     private func carryOut(_ effect: ControlPlane.Effect, _ index: Int) {
-        let name = cluster[index].name
+        var name: String { cluster[index].name }
         switch effect {
         case .send(let node, let message):
             if case .consensus(let message) = message {

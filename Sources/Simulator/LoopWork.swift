@@ -21,8 +21,13 @@ enum LoopInput {
 }
 
 /// A part of a pass. Between any two of them a process can end, and a loop stand still.
+///
+/// Every pass queues several, so the payloads are kept small.
 enum LoopWork {
-    case receive(LoopInput)
+    /// Handles the input at this index of `Process.Shard.inputs`.
+    case receive(Int)
+    /// Begins the client's next command.
+    case takeCommand(ClientConnection)
     /// Writes what is stored so far as one batch, and tells of it.
     case commit
     /// Lets the next effect go that has waited for a batch.
@@ -33,7 +38,4 @@ enum LoopWork {
     case sendFrames
     case answerClients
     case end
-
-    /// What comes after all that a pass has taken in.
-    static var passEnd: [LoopWork] { [.commit, .sendFrames, .answerClients, .end] }
 }

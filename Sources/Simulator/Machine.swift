@@ -125,11 +125,13 @@ final class Process {
         var topology: Topology
         var rules: ConsistencyRules
         var inbox: [LoopInput] = []
+        /// What the current pass has taken from the inbox.
+        var inputs: [LoopInput] = []
         /// Since when the next pass is planned; nil when none is.
         var passPlannedNs: UInt64?
         /// What the pass under way has still to do, and what follows from what it did last.
         var work = FIFO<LoopWork>()
-        var effects = FIFO<ShardEffect>()
+        var effects = EffectQueue()
         /// The clocks, read once a pass; nil between passes.
         var passNow: Now?
         /// When that was.
@@ -163,6 +165,16 @@ final class Process {
             var isAnswer: Bool
             var messages: [PeerMessage] = []
             var writer = PeerFrameWriter()
+        }
+
+        /// Queues the parts of a pass over everything in the inbox.
+        func queuePass() {
+            swap(&inputs, &inbox)
+            for index in inputs.indices { work.append(.receive(index)) }
+            work.append(.commit)
+            work.append(.sendFrames)
+            work.append(.answerClients)
+            work.append(.end)
         }
 
         /// Whether another pass has to follow.

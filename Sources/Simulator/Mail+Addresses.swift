@@ -87,10 +87,11 @@ extension Mail {
 
     /// Searches go on, and what is written down is put right.
     func tickAddresses(_ index: Int) {
-        for other in cluster.nodes.indices.map({ $0 + 1 }) {
-            for _ in 0..<Self.triesPerTick where !reaches(index, other) {
-                seek(other, from: index)
-            }
+        for other in 1...cluster.nodes.count
+        where !cluster.network.isOpen(Network.Way(from: index, to: other))
+            && areConnected(index, other)
+        {
+            for _ in 0..<Self.triesPerTick { seek(other, from: index) }
         }
         guard let process = cluster[index].process, cluster.timeNs >= process.tellAgainNs else {
             return

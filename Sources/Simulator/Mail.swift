@@ -7,7 +7,7 @@ internal import MartletPlacement
 
 /// Messages between nodes: through real frames, over a network that a test controls.
 struct Mail {
-    unowned let cluster: Cluster
+    let cluster: Cluster
 
     /// On the connection that the shard opened to the node; false if there is none.
     @discardableResult
@@ -47,38 +47,40 @@ struct Mail {
         cluster.trace.note(message, from: index, to: target)
         cluster.noteFallback(message, to: target)
         // What has to leave in another frame leaves later.
-        var place = process.shards[shard].outbox.lastIndex {
+        let state = process.shards[shard]
+        var place = state.outbox.lastIndex {
             $0.target == target && $0.connection == connection && $0.isAnswer == isAnswer
         }
-        if let open = place, !process.shards[shard].outbox[open].writer.agrees(with: view) {
+        if let open = place, !state.outbox[open].writer.agrees(with: view) {
             place = nil
         }
-        let open = place ?? process.shards[shard].outbox.count
+        let open = place ?? state.outbox.count
         if place == nil {
-            process.shards[shard].outbox.append(
+            state.outbox.append(
                 Process.Shard.Outgoing(target: target, connection: connection, isAnswer: isAnswer))
         }
-        process.shards[shard].outbox[open].messages.append(message)
-        process.shards[shard].outbox[open].writer.append(message, by: view)
+        state.outbox[open].messages.append(message)
+        state.outbox[open].writer.append(message, by: view)
         cluster.planPass(index, shard)
     }
 
     /// What a pass has sent leaves, one frame a connection.
     func flushOutbox(_ index: Int, _ shard: Int) {
-        guard let process = cluster[index].process else { return }
-        let outbox = process.shards[shard].outbox
-        process.shards[shard].outbox = []
-        guard !outbox.isEmpty else { return }
-        let header = cluster.header(index, epoch: process.shards[shard].plane.epoch)
+        guard let state = cluster[index].process?.shards[shard], !state.outbox.isEmpty else {
+            return
+        }
+        var outbox = state.outbox
+        state.outbox = []
+        let header = cluster.header(index, epoch: state.plane.epoch)
         // Frames that leave one after the other on one connection arrive so.
         var arrivals = [UInt64](repeating: 0, count: outbox.count)
-        for outgoing in outbox {
+        for place in outbox.indices {
             guard cluster.step(index) else { return }
-            var writer = outgoing.writer
+            let frame = outbox[place].writer.take(header: header)
+            let outgoing = outbox[place]
             let envelope = Network.Envelope(
                 from: index, to: outgoing.target, connection: outgoing.connection,
-                isAnswer: outgoing.isAnswer, messages: outgoing.messages,
-                frame: writer.take(header: header))
+                isAnswer: outgoing.isAnswer, messages: outgoing.messages, frame: frame)
             cluster.mix(envelope.frame)
             let way = outbox.firstIndex {
                 $0.target == outgoing.target && $0.connection == outgoing.connection

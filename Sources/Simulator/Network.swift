@@ -32,35 +32,35 @@ struct Network {
     /// What becomes of what is sent a way.
     enum Rule { case lose, hold, double }
 
-    private var cuts: Set<Way> = []
+    private var cuts = WayTable(initial: false)
     /// Who has found whom, and is connected to it.
-    private var opened: Set<Way> = []
-    /// How often a pair's connections have broken. Looked up and never iterated.
-    private var breaks: [Way: UInt32] = [:]
+    private var opened = WayTable(initial: false)
+    /// How often a pair's connections have broken.
+    private var breaks = WayTable<UInt32>(initial: 0)
     /// What a process sent before it ended and may still arrive, by the generation of the
-    /// connection that ended with it. Looked up and never iterated.
-    private var lastWords: [Way: UInt32] = [:]
+    /// connection that ended with it.
+    private var lastWords = WayTable<UInt32?>(initial: nil)
     var rules: [Way: Rule] = [:]
     /// What a rule holds back, in the order in which it was sent.
     private(set) var held: [Envelope] = []
 
-    func isCut(_ one: Int, _ other: Int) -> Bool { cuts.contains(Self.pair(one, other)) }
+    func isCut(_ one: Int, _ other: Int) -> Bool { cuts[Self.pair(one, other)] }
 
     mutating func cut(_ one: Int, _ other: Int) {
-        cuts.insert(Self.pair(one, other))
+        cuts[Self.pair(one, other)] = true
         breakConnections(one, other)
     }
 
-    func isOpen(_ way: Way) -> Bool { opened.contains(way) }
+    func isOpen(_ way: Way) -> Bool { opened[way] }
 
-    mutating func open(_ way: Way) { opened.insert(way) }
+    mutating func open(_ way: Way) { opened[way] = true }
 
-    mutating func heal(_ one: Int, _ other: Int) { cuts.remove(Self.pair(one, other)) }
+    mutating func heal(_ one: Int, _ other: Int) { cuts[Self.pair(one, other)] = false }
 
     mutating func breakConnections(_ one: Int, _ other: Int) {
-        breaks[Self.pair(one, other), default: 0] += 1
-        opened.remove(Way(from: one, to: other))
-        opened.remove(Way(from: other, to: one))
+        breaks[Self.pair(one, other)] += 1
+        opened[Way(from: one, to: other)] = false
+        opened[Way(from: other, to: one)] = false
         lastWords[Way(from: one, to: other)] = nil
         lastWords[Way(from: other, to: one)] = nil
     }
@@ -81,7 +81,7 @@ struct Network {
         return lastWords[Way(from: envelope.from, to: envelope.to)] == sent && envelope.isControl
     }
 
-    func generation(_ one: Int, _ other: Int) -> UInt32 { breaks[Self.pair(one, other)] ?? 0 }
+    func generation(_ one: Int, _ other: Int) -> UInt32 { breaks[Self.pair(one, other)] }
 
     mutating func hold(_ envelope: Envelope) { held.append(envelope) }
 

@@ -19,7 +19,7 @@ extension NodeLoop {
             return
         }
         connection.isAlone = false
-        state.work.prepend(.receive(.commands(connection)))
+        state.work.prepend(.takeCommand(connection))
         let sequence = connection.takeSequences(1)
         var pending = ClientConnection.Pending(
             sequence: sequence, command: command, request: nil, progress: .waiting)

@@ -26,12 +26,14 @@ struct NodeLoop {
 
     /// Does what is left to do, up to a point where the process ends or the loop stands still.
     func goOn() {
-        while cluster[index].process === process, !state.isStalled {
+        let machine = cluster[index]
+        while machine.process === process, !state.isStalled {
             let isEffect = !state.effects.isEmpty
             guard isEffect || !state.work.isEmpty else { return }
-            guard cluster.step(index), !stalls() else { return }
-            if let effect = state.effects.popFirst() {
-                carryOut(effect)
+            guard machine.fuse == nil || cluster.step(index), machine.stall == nil || !stalls()
+            else { return }
+            if isEffect {
+                carryOut(state.effects.removeFirst())
             } else if let part = state.work.popFirst() {
                 perform(part)
             }
@@ -40,7 +42,6 @@ struct NodeLoop {
 
     /// Whether the loop stands still from now on.
     private func stalls() -> Bool {
-        guard cluster[index].stall != nil else { return false }
         cluster[index].stall?.steps -= 1
         guard let stall = cluster[index].stall, stall.steps < 0 else { return false }
         cluster[index].stall = nil
@@ -57,7 +58,8 @@ struct NodeLoop {
         _ part: LoopWork
     ) {
         switch part {
-        case .receive(let input): receive(input)
+        case .receive(let input): receive(state.inputs[input])
+        case .takeCommand(let connection): takeCommand(connection)
         case .commit: commit()
         case .release:
             guard let effect = state.pass.release() else { return }
@@ -73,6 +75,7 @@ struct NodeLoop {
 
     private func endPass() {
         state.passNow = nil
+        state.inputs.removeAll(keepingCapacity: true)
         cluster.setTimer(place)
         if state.wantsSync {
             state.wantsSync = false
@@ -191,6 +194,7 @@ struct NodeLoop {
         let renewed = after.actorsRenewed - before.actorsRenewed
         let coverings = after.coverings - before.coverings
         let writes = after.writes - before.writes - standIns + renewed + coverings
+        guard !effects.isEmpty || writes > 0 else { return }
         note(effects, writes: Int(writes))
         state.effects.append(contentsOf: effects)
     }

@@ -8,8 +8,8 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// What checkers are told of, when it happens.
-enum Observation {
+/// What checkers are told of, when it happens. Indirect, because each one is passed to all checkers.
+indirect enum Observation {
     /// A client has sent the request with this number, or has been answered.
     case submitted(UInt64)
     case answered(UInt64, Reply)

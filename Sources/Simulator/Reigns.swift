@@ -4,10 +4,16 @@ internal import MartletRecords
 
 /// All topologies that some node has served by, and since when.
 struct Reigns {
-    struct Reign {
+    /// A class, so that a search does not copy every topology.
+    private final class Reign {
         let topology: Topology
         /// When the first node did.
         let sinceNs: UInt64
+
+        init(topology: Topology, sinceNs: UInt64) {
+            self.topology = topology
+            self.sinceNs = sinceNs
+        }
     }
 
     /// Ascending by epoch.
@@ -30,20 +36,19 @@ struct Reigns {
 
     /// Whether its key was on its way to other replicas at any time since it began.
     func hasMoved(since operation: History.Operation) -> Bool {
-        since(operation).contains { $0.replicas(of: operation.key).transfer != nil }
+        since(operation).contains { $0.topology.replicas(of: operation.key).transfer != nil }
     }
 
     /// Its node may not have heard of the newest one then.
-    private func since(_ operation: History.Operation?) -> [Topology] {
-        let first = reigns.lastIndex {
-            $0.sinceNs < operation?.startedNs ?? 0 && $0.topology.epoch <= operation?.epoch ?? 0
-        }
-        return reigns[(first ?? 0)...].map(\.topology)
+    private func since(_ operation: History.Operation?) -> ArraySlice<Reign> {
+        let (startedNs, epoch) = (operation?.startedNs ?? 0, operation?.epoch ?? 0)
+        let first = reigns.lastIndex { $0.sinceNs < startedNs && $0.topology.epoch <= epoch }
+        return reigns[(first ?? 0)...]
     }
 
     /// How few and how many replicas the key has had since an operation began; ever, for nil.
     func replicaCounts(of key: ObjectKey, since operation: History.Operation?) -> ClosedRange<Int> {
-        let counts = since(operation).map { $0.replicas(of: key).primaries.count }
+        let counts = since(operation).map { $0.topology.replicas(of: key).primaries.count }
         return (counts.min() ?? 1)...(counts.max() ?? 1)
     }
 }

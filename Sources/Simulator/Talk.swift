@@ -5,23 +5,18 @@ struct Talk {
     /// says the most.
     static let messagesMax = 2000
 
-    private struct Way: Hashable {
-        var from: Int
-        var to: Int
-    }
-
     private var second: UInt64 = 0
-    /// Looked up and never iterated.
-    private var counts: [Way: Int] = [:]
+    private var counts = WayTable(initial: 0)
 
     /// - Returns: what is wrong with it, in words.
     mutating func note(from: Int, to: Int, atNs timeNs: UInt64) -> String? {
         if second != timeNs / 1_000_000_000 {
             second = timeNs / 1_000_000_000
-            counts.removeAll(keepingCapacity: true)
+            counts.reset()
         }
-        let count = counts[Way(from: from, to: to), default: 0] + 1
-        counts[Way(from: from, to: to)] = count
+        let way = Network.Way(from: from, to: to)
+        let count = counts[way] + 1
+        counts[way] = count
         guard count == Self.messagesMax else { return nil }
         return "node \(from) has said \(count) things to node \(to) within a second"
     }

@@ -56,8 +56,10 @@ struct Trace {
         return events.suffix(eventsMax)
     }
 
-    mutating func note(_ topic: Topics, _ who: String, _ what: @autoclosure () -> String) {
-        if topics.contains(topic) { append(who, what()) }
+    mutating func note(
+        _ topic: Topics, _ who: @autoclosure () -> String, _ what: @autoclosure () -> String
+    ) {
+        if topics.contains(topic) { append(who(), what()) }
     }
 
     private mutating func append(_ who: String, _ what: String) {
@@ -67,6 +69,7 @@ struct Trace {
     }
 
     mutating func note(_ message: PeerMessage, from: Int, to: Int) {
+        guard !topics.isEmpty else { return }
         let topic: Topics
         if case .control(let bytes) = message {
             topic = ControlMessage.isConsensus(bytes) ? .consensus : .control

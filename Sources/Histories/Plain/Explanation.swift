@@ -46,6 +46,21 @@ struct Explanation {
         func isDone(_ index: Int) -> Bool { done[index >> 6] >> UInt64(index & 63) & 1 == 1 }
 
         mutating func finish(_ index: Int) { done[index >> 6] |= 1 << UInt64(index & 63) }
+
+        /// Folds the fields into one word first: the standard hasher is slow for each word.
+        func hash(into hasher: inout Hasher) {
+            var sum: UInt64 = 0
+            func mix(_ word: some BinaryInteger) {
+                sum = (sum ^ UInt64(truncatingIfNeeded: word)) &* 0x9E37_79B9_7F4A_7C15
+                sum ^= sum >> 32
+            }
+            for word in done { mix(word) }
+            mix(state.value ?? -1)
+            mix(state.deadline?.earliestNs ?? 0)
+            mix(owing ?? -1)
+            hasher.combine(sum)
+            if !pending.isEmpty { hasher.combine(pending) }
+        }
     }
 
     /// A command that has looked and not written yet.
@@ -56,6 +71,22 @@ struct Explanation {
         var seen: [Int] = []
     }
 
+    /// What the search asks about an option at every node, without copying its command.
+    private struct OptionSummary {
+        let calledNs: Int64
+        let endNs: Int64
+        let addsOnly: Bool
+        let overwrites: Bool
+        let buildsOnBytes: Bool
+
+        init(_ call: PlainModel.Call) {
+            (calledNs, endNs) = (call.calledNs, call.endNs)
+            addsOnly = call.command.addsOnly
+            overwrites = call.command.overwrites
+            buildsOnBytes = call.command.buildsOnBytes
+        }
+    }
+
     /// How many increments at the same time are told apart.
     private static let apartMax = 8
 
@@ -63,6 +94,11 @@ struct Explanation {
     /// In the order of their calls.
     private let steps: [Step]
     private let options: [Step]
+    private let summaries: [OptionSummary]
+    /// The results of `statesAfter`: a row for each state, with a column for each option.
+    private var outcomes: [[KeyState]?] = []
+    /// Where a state's row in `outcomes` starts. Looked up and never iterated.
+    private var outcomeRows: [KeyState: Int] = [:]
     /// Whether who looks may see increments that are among the options before they are there for
     /// all. It makes the search wider.
     private let seesApart: Bool
@@ -81,6 +117,7 @@ struct Explanation {
         self.model = model
         self.steps = steps
         self.options = options
+        summaries = options.map { OptionSummary($0.call) }
         self.seesApart = seesApart
         stepsLeft = model.rules.stepsMax
         furthest = SearchState(
@@ -288,10 +325,12 @@ struct Explanation {
                 Addition(place: pending.step, effect: pending.effect, amount: amount))
         }
         if seesApart {
+            let reachedNs = reachedNs(node)
             for (index, option) in options.enumerated() {
                 let place = steps.count + index
                 guard let effect = option.call.command.increment, case .add(let amount, _) = effect,
-                    option.call.calledNs <= boundNs, !node.isDone(place), !isOver(option.call, node)
+                    option.call.calledNs <= boundNs, !node.isDone(place),
+                    option.call.endNs >= reachedNs
                 else { continue }
                 additions.append(Addition(place: place, effect: effect, amount: amount))
             }
@@ -325,19 +364,24 @@ struct Explanation {
     private mutating func pushOptions(
         _ node: SearchState, _ boundNs: Int64, onto stack: inout [SearchState]
     ) {
+        guard !options.isEmpty else { return }
+        let reachedNs = reachedNs(node)
+        let row = outcomeRow(of: node.state)
         for index in options.indices.reversed() {
             let place = steps.count + index
-            let call = options[index].call
-            guard call.calledNs <= boundNs, !node.isDone(place), !isOver(call, node)
+            let option = summaries[index]
+            guard option.calledNs <= boundNs, !node.isDone(place), option.endNs >= reachedNs
             else { continue }
             // Right behind another one only what adds to it; of additions each order once.
             if let owing = node.owing {
-                let isOrdered = index > owing || !options[owing].call.command.addsOnly
-                guard isOrdered || !call.command.addsOnly, !call.command.overwrites else {
-                    continue
-                }
+                let isOrdered = index > owing || !summaries[owing].addsOnly
+                guard isOrdered || !option.addsOnly, !option.overwrites else { continue }
             }
-            for state in statesAfter(call, on: node.state) where state != node.state {
+            if option.buildsOnBytes { stepsLeft -= bases.count }
+            if outcomes[row + index] == nil {
+                outcomes[row + index] = statesAfter(options[index].call, on: node.state)
+            }
+            for state in outcomes[row + index] ?? [] where state != node.state {
                 var next = node
                 next.finish(place)
                 next.state = state
@@ -347,11 +391,17 @@ struct Explanation {
         }
     }
 
-    /// Whether the option was to happen before something that has happened.
-    private func isOver(_ call: PlainModel.Call, _ node: SearchState) -> Bool {
-        guard call.endNs < .max, let last = steps.indices.last(where: { node.isDone($0) })
-        else { return false }
-        return steps[last].call.calledNs > call.endNs
+    private mutating func outcomeRow(of state: KeyState) -> Int {
+        if let row = outcomeRows[state] { return row }
+        let row = outcomes.count
+        outcomeRows[state] = row
+        outcomes += repeatElement(nil, count: options.count)
+        return row
+    }
+
+    /// When the latest finished step was called. An option that ended earlier cannot follow it.
+    private func reachedNs(_ node: SearchState) -> Int64 {
+        steps.indices.last { node.isDone($0) }.map { steps[$0].call.calledNs } ?? .min
     }
 
     private mutating func statesAfter(_ call: PlainModel.Call, on state: KeyState) -> [KeyState] {
@@ -371,9 +421,8 @@ struct Explanation {
                     add(new)
                 }
             }
-        case .append, .overwrite, .setBit, .bitField:
+        case _ where call.command.buildsOnBytes:
             // It may have been made of any value that was there.
-            stepsLeft -= bases.count
             for old in [[]] + bases.map({ model.values[$0] }) {
                 guard let changed = PlainModel.changed(old, call.command) else { continue }
                 for deadline in [state.deadline, nil] {
@@ -404,6 +453,14 @@ extension PlainCommand {
         case .set(_, let condition, let deadline, _):
             condition == .always && deadline != .keep
         case .getDelete, .delete, .deleteUnchanged: true
+        default: false
+        }
+    }
+
+    /// Whether it edits the bytes of the previous value.
+    fileprivate var buildsOnBytes: Bool {
+        switch self {
+        case .append, .overwrite, .setBit, .bitField: true
         default: false
         }
     }
