@@ -1,7 +1,9 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletHashing
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
@@ -167,7 +169,7 @@ final class Cluster {
         let machine = machineNow(index)
         guard let process = self[index].process else { return machine }
         let (commonMs, isSound) = process.clock.read(atNs: machine.monotonicNs)
-        let wallMs = options.bug == .trustsOwnClock ? machine.wallMs : commonMs
+        let wallMs = injected(.trustsOwnClock) ? machine.wallMs : commonMs
         if isSound { clockErrors.note(Int64(wallMs) - Int64(trueMs)) }
         return Now(monotonicNs: machine.monotonicNs, wallMs: wallMs)
     }

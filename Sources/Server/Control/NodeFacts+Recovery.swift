@@ -1,5 +1,6 @@
 internal import MartletAntiEntropy
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -83,7 +84,7 @@ extension NodeFacts {
         }
     }
 
-    // MARK: Gaps
+    // MARK: UnverifiedPartitions
 
     /// Marks every partition as unverified.
     func noteGaps(_ topology: Topology) throws(StorageError) {
