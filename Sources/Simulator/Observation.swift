@@ -9,7 +9,7 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// What checkers are told of, when it happens. Indirect, because each one is passed to all checkers.
+/// What checkers are told of, when it happens. Indirect, because each is passed to all checkers.
 indirect enum Observation {
     /// A client has sent the request with this number, or has been answered.
     case submitted(UInt64)
