@@ -288,7 +288,7 @@ let package = Package(
                 "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
+        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(

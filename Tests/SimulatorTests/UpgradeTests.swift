@@ -1,3 +1,4 @@
+import MartletControlPlane
 import MartletEngine
 import MartletMembership
 import Testing
