@@ -81,6 +81,13 @@ extension Target {
         exclude += inputs
         return self
     }
+
+    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
+    func skippingExclusivityChecks() -> Target {
+        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
+        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
+        return self
+    }
 }
 
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
@@ -219,7 +226,8 @@ let package = Package(
                 "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
                 "RESP",
                 "Records",
-            ]),
+            ]
+        ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
@@ -281,7 +289,7 @@ let package = Package(
                 "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
+        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
