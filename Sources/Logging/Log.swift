@@ -22,8 +22,6 @@ public struct Log: Sendable {
         core.configure(level: level, format: format)
     }
 
-    public func isEnabled(_ level: LogLevel) -> Bool { core.isEnabled(level) }
-
     public func debug(
         _ message: @autoclosure () -> String, _ fields: @autoclosure () -> LogFields = [:]
     ) {

@@ -120,14 +120,6 @@ public struct Topology: Hashable, Sendable {
 
     public var partitioning: Partitioning { placement.partitioning }
 
-    /// Partitions that the node holds, and others, too.
-    public func partitions(sharedBy node: NodeNumber) -> [PartitionID] {
-        partitioning.all.filter { partition in
-            let holders = holders(of: partition)
-            return holders.count > 1 && holders.contains(node)
-        }
-    }
-
     public func member(_ number: NodeNumber) -> Member? {
         guard let index = index(of: number) else { return nil }
         return members[index]

@@ -131,14 +131,6 @@ public struct WriteBatch: Sendable {
         }
     }
 
-    /// Adds the changes of `other` after those of this batch.
-    public mutating func append(_ other: borrowing WriteBatch) {
-        let shift = small.count - Self.headerBytes
-        large += other.large.map { LargeValue(offset: $0.offset + shift, bytes: $0.bytes) }
-        small.append(contentsOf: other.small[Self.headerBytes...])
-        count += other.count
-    }
-
     private mutating func append(tag: UInt8, orInFamily tagInFamily: UInt8, _ family: Family) {
         if family == .objects {
             small.append(tag)

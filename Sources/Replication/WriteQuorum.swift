@@ -134,9 +134,6 @@ public struct WriteQuorum: Sendable {
 
     private var requirement: Requirement { Requirement(w: Int(w), pw: Int(pw), dw: Int(dw)) }
 
-    /// How many replicas must have the write.
-    public var required: Int { Int(w) }
-
     /// Begins anew, for another write under the same requirement.
     public mutating func restart() {
         let succession = succession.map { succession in

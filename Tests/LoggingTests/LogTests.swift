@@ -29,7 +29,6 @@ import Testing
         #expect(sink.lines.isEmpty)
         log.error("bad")
         #expect(sink.lines.count == 1)
-        #expect(!log.isEnabled(.info) && log.isEnabled(.warn))
     }
 
     @Test func `level and format can be changed`() throws {

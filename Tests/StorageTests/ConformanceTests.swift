@@ -157,18 +157,6 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
-    func `a batch can take in another`(_ engine: Engine) throws {
-        let subject = try Subject(engine)
-        defer { subject.close() }
-        let storage = subject.storage
-        var batch = Sample.batch(0..<3)
-        batch.append(Sample.batch(3..<5))
-        #expect(batch.count == 5)
-        _ = try storage.write(batch, mayStall: true)
-        #expect(try storage.countKeys() == 5)
-    }
-
-    @Test(arguments: Engine.allCases)
     func `a scan visits its range in order`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }

@@ -39,16 +39,14 @@ import Testing
             ])
     }
 
-    @Test func `large values stand where they were put in, also in a batch after another`() {
+    @Test func `large values keep their place among the changes`() {
         let large = (1...3).map { [UInt8](repeating: UInt8($0), count: 300 << 10) }
         var batch = WriteBatch()
         batch.put([1], large[0], in: .objects)
         batch.put([2], [2], in: .meta)
         batch.put([3], large[1], in: .hints)
-        var later = WriteBatch()
-        later.delete([1], in: .objects)
-        later.put([4], large[2], in: .objects)
-        batch.append(later)
+        batch.delete([1], in: .objects)
+        batch.put([4], large[2], in: .objects)
         #expect(batch.bytes == nil)
         var changes: [WriteBatch.Change] = []
         batch.forEachChange { changes.append($0) }
