@@ -96,7 +96,8 @@ extension Mutation {
     fileprivate var isCovering: Bool {
         switch self {
         case .assign, .increment, .incrementDecimal: false
-        case .setDeadline, .delete: true
+        case .setDeadline, .delete, .replace: true
+        case .edit(let edits): edits.isRemoval
         }
     }
 }

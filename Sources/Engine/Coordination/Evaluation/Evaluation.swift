@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
@@ -44,6 +45,9 @@ enum Evaluator {
         switch request.operation.engineOperation {
         case .dynamoGet:
             let object = shown?.object ?? cached.object
+            if object.showsCollection(nowMs: context.now.wallMs) {
+                return .reply(.error(CommandFailure.wrongType.text), isFound: true)
+            }
             let token = ContextToken.encode(object.sighting, of: request.key.bytes)
             let values = object.siblings(nowMs: context.now.wallMs).map { Reply.bulk($0) }
             return .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
@@ -60,19 +64,19 @@ enum Evaluator {
             if request.operation.countsAsAccess {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
             }
-            let current: StringView?
-            if let shown {
-                current = shown.object.visible(nowMs: context.now.wallMs)
-            } else {
-                current = cached.object.visible(nowMs: context.now.wallMs)
-            }
-            let input = EvaluationInput(
-                string: current,
-                nowMs: evaluationMs(request.operation, &cached, as: shown, context.now),
-                valueSizeMax: context.settings.valueSizeMax)
+            var input =
+                if let shown {
+                    makeInput(shown.object, &context)
+                } else {
+                    makeInput(cached.object, &context)
+                }
+            input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
             let outcome = request.operation.evaluate(input)
             guard let mutation = outcome.mutation else {
-                return .reply(outcome.reply, isFound: current != nil)
+                return .reply(outcome.reply, isFound: input.exists)
+            }
+            if mutation.writesCollection, let refusal = refusalOfCollections(context) {
+                return .reply(refusal)
             }
             evaluation = .write(outcome.reply, .plain(mutation))
         }
@@ -99,12 +103,11 @@ enum Evaluator {
     private static func version(
         _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ context: inout ShardContext
     ) -> Reply {
-        let fingerprint = shown?.fingerprint ?? cached.object.fingerprint
-        let isExpired =
-            shown?.object.isExpired(nowMs: context.now.wallMs)
-            ?? cached.object.isExpired(nowMs: context.now.wallMs)
-        let flush = context.routing.flushStamp.rawValue &* 0x9E37_79B9_7F4A_7C15
-        return .integer(Int64(bitPattern: fingerprint ^ flush ^ (isExpired ? 1 : 0)))
+        .integer(
+            WatchVersion.of(
+                shown?.object ?? cached.object, flushStamp: context.routing.flushStamp.rawValue,
+                nowMs: context.now.wallMs,
+                tagsAbsent: context.routing.featureLevel >= .collections))
     }
 
     /// In seconds: since a client asked for the value here, as far as memory tells, or since it was
@@ -121,6 +124,9 @@ enum Evaluator {
         _ value: [UInt8]?, _ token: [UInt8], _ cached: inout CacheEntry, _ request: Request,
         _ context: inout ShardContext
     ) -> Evaluation {
+        if cached.object.showsCollection(nowMs: context.now.wallMs) {
+            return .reply(.error(CommandFailure.wrongType.text))
+        }
         let seen: Sighting
         do {
             seen = try ContextToken.decode(token, of: request.key.bytes)

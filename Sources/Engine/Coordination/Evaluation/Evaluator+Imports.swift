@@ -34,6 +34,9 @@ extension Evaluator {
         guard var incoming = decoded, incoming.isLive(nowMs: nowMs) else {
             return .reply(Self.unfit)
         }
+        if incoming.needsCollections, let refusal = refusalOfCollections(context) {
+            return .reply(refusal)
+        }
         let present = shown?.object ?? store.copy(of: handle)
         if present.stands(for: incoming, nowMs: nowMs) { return .reply(Self.kept) }
         if isWithinBounds(incoming, context),
@@ -57,6 +60,7 @@ extension Evaluator {
     private static func isWithinBounds(_ incoming: Object, _ context: ShardContext) -> Bool {
         incoming.valueSizeMax <= context.settings.valueSizeMax
             && incoming.payloadSize <= context.settings.siblingBytesMax
+            && (!incoming.needsCollections || incoming.payloadSize <= context.settings.valueSizeMax)
             && Incarnation.isPlausible(incoming.context.newestEpochMs(), wallMs: context.now.wallMs)
             && incoming.latestStamp.wallMs
                 <= context.now.wallMs + clockDifferenceMsMax
@@ -73,7 +77,7 @@ extension Evaluator {
         else { return false }
         let key = store.withEntry(handle) { $0.key }
         let cutMs = store.trees.whole.watermarkMs(of: context.routing.partition(of: key))
-        return incoming.entries.allSatisfy { entry in
+        return incoming.events.allSatisfy { entry in
             present.context.contains(entry.dot)
                 || entry.stamp.wallMs > cutMs && entry.stamp > context.routing.flushStamp
         }

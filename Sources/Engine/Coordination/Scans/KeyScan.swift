@@ -8,7 +8,7 @@ public struct KeyScan: Sendable {
     public var positions: ClosedRange<Position>
     /// Nil for every key.
     public var match: Glob?
-    /// Nil for every type; there is only one so far.
+    /// As `TYPE` replies it; nil for every type.
     public var type: String?
     /// Records to look at, at least; what shares a cursor is always read together.
     public var recordsMax: Int
@@ -61,6 +61,9 @@ public struct KeyScan: Sendable {
         scan?.share = hasShare ? UInt64(String(decoding: words[words.count - 1], as: UTF8.self)) : 0
         return scan
     }
+
+    /// The read that decides about a key on which replicas differ.
+    public var probe: Operation { type == nil ? .exists : Operation("TYPE") }
 
     private static let shareWord = Array("SHARE".utf8)
 

@@ -45,8 +45,8 @@ public struct PageReader {
         last = cursor
         page.recordCount += 1
         page.byteCount += recordKey.count + record.count
-        guard isWanted(key.bytes) else { return true }
-        switch isLive(record) {
+        guard scan.match?.matches(key.bytes) ?? true else { return true }
+        switch isShown(record) {
         case true?: page.keys.append(key.bytes)
         case false?: break
         case nil: page.isDamaged = true
@@ -54,16 +54,11 @@ public struct PageReader {
         return true
     }
 
-    private func isWanted(_ key: [UInt8]) -> Bool {
-        guard scan.type == nil || scan.type == "string" else { return false }
-        return scan.match?.matches(key) ?? true
-    }
-
-    /// Nil for a record that cannot be decoded.
-    private func isLive(_ record: [UInt8]) -> Bool? {
+    /// Whether the record has a live value of the scan's type; nil if it cannot be decoded.
+    private func isShown(_ record: [UInt8]) -> Bool? {
         guard var object = try? Object(decoding: record) else { return nil }
         if object.latestStamp <= flushed { return false }
         object.dropEntries(upTo: flushed)
-        return object.isLive(nowMs: nowMs)
+        return object.isLive(nowMs: nowMs) && (scan.type == nil || scan.type == object.typeName)
     }
 }

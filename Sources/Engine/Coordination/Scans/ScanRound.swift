@@ -28,7 +28,7 @@ public struct ScanRound: Sendable {
     public enum Event: Sendable {
         /// One that was asked has answered.
         case told(ScanAnswer, by: NodeNumber)
-        /// What EXISTS says of a key that was to be looked at.
+        /// What `KeyScan.probe` says of a key that was to be looked at.
         case looked(at: [UInt8], Reply)
     }
 
@@ -157,7 +157,9 @@ public struct ScanRound: Sendable {
     private mutating func noteAnswer(_ key: [UInt8], _ reply: Reply, into effects: inout [Effect]) {
         looksUnderWay -= 1
         if reply.isError { return end(.failed(reply), into: &effects) }
-        if reply == .integer(1) { merged?.keys.append(key) }
+        if reply == scan.type.map(Reply.simple) ?? .integer(1), reply != .simple("none") {
+            merged?.keys.append(key)
+        }
         look(into: &effects)
     }
 

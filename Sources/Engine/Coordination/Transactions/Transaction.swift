@@ -146,7 +146,9 @@ struct Transaction: Sendable {
     /// Why nothing is done: a key that was watched has changed, or cannot be read.
     private func refusal(after versions: [Reply]) -> Reply? {
         if let failed = versions.first(where: \.isError) { return failed }
-        let areUnchanged = zip(watches, versions).allSatisfy { $1 == .integer($0.version) }
+        let areUnchanged = zip(watches, versions).allSatisfy {
+            WatchVersion.isUnchanged(since: $0.version, $1)
+        }
         return areUnchanged ? nil : .nullArray
     }
 
