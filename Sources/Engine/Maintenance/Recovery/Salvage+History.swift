@@ -37,10 +37,10 @@ extension Salvage {
     /// that cannot be decoded: it is unknown, not absent.
     public static func unflushed(_ record: [UInt8], _ flushed: Timestamp) -> [UInt8]? {
         guard flushed > .zero, var object = try? Object(decoding: record) else { return record }
-        let count = object.entries.count
+        let count = object.eventCount
         object.dropEntries(upTo: flushed)
-        guard object.entries.count < count else { return record }
-        return object.entries.count > 0 ? object.encoded() : nil
+        guard object.eventCount < count else { return record }
+        return object.eventCount > 0 ? object.encoded() : nil
     }
 
     private static func survives(
