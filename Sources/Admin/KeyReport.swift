@@ -17,7 +17,7 @@ public struct KeyReport: Sendable {
             public var context: String
             /// 16 hexadecimal digits, the same where the context is the same.
             public var digest: String
-            /// `string` for now; nil for a tombstone.
+            /// As `TYPE` replies it; nil for a tombstone.
             public var type: String?
             /// Values that none of the others covers; 0 for a tombstone.
             public var siblings: Int

@@ -53,6 +53,9 @@ public struct EvaluationInput: Sendable {
     /// The key's value of whichever type; nil if the key does not exist.
     var contents: KeyView.Contents? { current.map { .string($0.bytes) } ?? typed?.view?.contents }
 
+    /// As `TYPE` replies it.
+    var typeName: String { exists ? typed?.object.typeName ?? "string" : "none" }
+
     /// The bytes that the value counts towards `valueSizeMax`.
     var size: Int { current?.bytes.count ?? typed?.object.payloadSize ?? 0 }
 

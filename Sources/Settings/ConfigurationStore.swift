@@ -113,7 +113,7 @@ public final class ConfigurationStore: Sendable {
             names.append(known)
             guard let setting else {
                 // Tools switch off what Redis has and Martlet has not: no change, hence fine.
-                guard mirrored?.holds(value, in: configuration) ?? false else {
+                guard mirrored?.accepts(value, in: configuration) ?? false else {
                     throw .readOnly(name: known)
                 }
                 continue

@@ -87,7 +87,7 @@ extension RedisDirective {
     static func isRedundant(_ name: String, _ texts: [String]) -> Bool {
         let text = texts.joined(separator: " ")
         if ["logfile": "", "supervised": "no"][name.lowercased()] == text { return true }
-        return RedisSetting.named(name)?.holds(text, in: .defaults) ?? false
+        return RedisSetting.named(name)?.accepts(text, in: .defaults) ?? false
     }
 
     /// What to do instead; nil if the name is not known to be Redis'.

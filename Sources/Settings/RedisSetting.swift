@@ -30,6 +30,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "hash-max-listpack-value") { _ in "64" },
         RedisSetting(name: "hash-max-ziplist-entries") { _ in "512" },
         RedisSetting(name: "hash-max-ziplist-value") { _ in "64" },
+        RedisSetting(name: "hll-sparse-max-bytes") { _ in "3000" },
         RedisSetting(name: "hz") { _ in "100" },
         RedisSetting(name: "io-threads") { $0.shards.map { "\($0)" } ?? "1" },
         RedisSetting(name: "latency-monitor-threshold") { _ in "0" },
@@ -37,6 +38,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "latency-tracking-info-percentiles") { _ in "50 99 99.9" },
         RedisSetting(name: "lazyfree-lazy-eviction") { _ in "no" },
         RedisSetting(name: "lazyfree-lazy-expire") { _ in "no" },
+        RedisSetting(name: "list-compress-depth") { _ in "0" },
         RedisSetting(name: "list-max-listpack-size") { _ in "-2" },
         RedisSetting(name: "list-max-ziplist-size") { _ in "-2" },
         RedisSetting(name: "loglevel") { $0.logLevel.redisName },
@@ -61,8 +63,15 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "zset-max-ziplist-value") { _ in "64" },
     ]
 
-    /// Whether it has this value, in whatever notation.
-    func holds(_ text: String, in configuration: Configuration) -> Bool {
+    /// Whether it tunes how Redis encodes a data type in memory, which has no counterpart here.
+    private var isEncoding: Bool {
+        ["hash-", "hll-", "list-", "set-", "zset-"].contains { name.hasPrefix($0) }
+    }
+
+    /// Whether `CONFIG SET` accepts `text`, which changes nothing: the current value in whatever
+    /// notation, or any number for an encoding setting.
+    func accepts(_ text: String, in configuration: Configuration) -> Bool {
+        if isEncoding, Int(text) != nil || ByteSize(0...Int.max).parse(text) != nil { return true }
         func words(_ text: String) -> [String] {
             text.split(separator: " ").map { word in
                 ByteSize(0...Int.max).parse(String(word)).map { "\($0)" } ?? word.lowercased()

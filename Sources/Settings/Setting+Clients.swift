@@ -45,6 +45,8 @@ extension Setting {
             large one delays other requests on its shard: about 10 ms for 16mb. Repair never rejects
             a value for its size, and the siblings of a key travel in one peer frame, which sets the
             upper limit. A setting of up to 512mb is accepted with a warning and treated as 128mb.
+            It also limits a hash, set, sorted set or list, in which each element counts its length
+            plus about 128 bytes.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

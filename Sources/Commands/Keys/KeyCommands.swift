@@ -89,7 +89,7 @@ enum KeyCommands {
 
     private static func typeName(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: .constant, traits: .noAccess) { input in
-            Outcome(.simple(input.contents?.typeName ?? "none"))
+            Outcome(.simple(input.typeName))
         }
     }
 

@@ -49,7 +49,8 @@ enum ValueTransfer {
 
         /// Nil if the key does not exist.
         init?(_ reply: Reply) {
-            guard case .array(let parts) = reply, parts.count >= 2, case .bulk(let bytes) = parts[0],
+            guard case .array(let parts) = reply, parts.count >= 2,
+                case .bulk(let bytes) = parts[0],
                 case .integer(let expiryMs) = parts[1]
             else { return nil }
             self.bytes = bytes
@@ -58,7 +59,8 @@ enum ValueTransfer {
         }
 
         func value() throws(CommandFailure) -> Value {
-            isCollection ? try Value(payload: bytes, sizeMax: Object.payloadSizeMax) : .string(bytes)
+            isCollection
+                ? try Value(payload: bytes, sizeMax: Object.payloadSizeMax) : .string(bytes)
         }
 
         /// Writes the value and its TTL to another key. Replies OK, or null if the key exists and
@@ -86,8 +88,11 @@ enum ValueTransfer {
         KeyOperation(.read) { input in
             guard let contents = input.contents else { return Outcome(.null) }
             let expiry = Reply.integer(input.expiryMs.map { Int64(clamping: $0) } ?? -1)
-            if case .string(let bytes) = contents { return Outcome(.array([.bulk(bytes), expiry])) }
-            return Outcome(.array([.bulk(DumpPayload.encode(contents.value)), expiry, .integer(1)]))
+            if case .string(let bytes) = contents {
+                return Outcome(.array([.bulk(bytes), expiry]))
+            }
+            return Outcome(
+                .array([.bulk(DumpPayload.encode(contents.value)), expiry, .integer(1)]))
         }
     }
 

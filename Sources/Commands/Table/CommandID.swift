@@ -18,5 +18,10 @@ public struct CommandID: Hashable, Sendable, CaseIterable, CustomStringConvertib
         rawValue = spec?.id.rawValue ?? 0
     }
 
+    private static let needingCollections = CommandTable.peerIndex.specs.map(\.needsCollections)
+
+    /// The spec's property of that name, without copying the spec.
+    public var needsCollections: Bool { Self.needingCollections[Int(rawValue)] }
+
     public var description: String { CommandTable.spec(self).name }
 }

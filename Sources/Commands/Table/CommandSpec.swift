@@ -48,7 +48,8 @@ public struct CommandSpec: Sendable {
         self.subcommands = subcommands
         self.isInternal = isInternal
         self.needsCollections =
-            needsCollections || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo].contains(group)
+            needsCollections
+            || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo].contains(group)
         self.implementation = implementation
     }
 

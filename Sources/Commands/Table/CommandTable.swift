@@ -1,4 +1,4 @@
-public import MartletRESP
+internal import MartletRESP
 
 /// Every command that Martlet supports. Any other gets Redis' unknown-command error.
 public enum CommandTable {
@@ -32,11 +32,6 @@ public enum CommandTable {
 
     /// The spec of a command or a subcommand.
     public static func spec(_ id: CommandID) -> CommandSpec { peerIndex.specs[Int(id.rawValue)] }
-
-    /// The name of the client command that `keyword` spells; nil if there is none.
-    public static func name(_ keyword: Keyword) -> String? {
-        clientIndex.find(keyword).map { spec($0.id).name }
-    }
 
     /// Finds `get`, or `client|id`.
     public static func find(_ name: [UInt8]) -> CommandSpec? {

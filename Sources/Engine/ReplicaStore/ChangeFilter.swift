@@ -121,7 +121,7 @@ struct ChangeFilter: Sendable {
     mutating func noteArrival(of object: Object, at own: Object, in partition: PartitionID) {
         // Another partition is being compared.
         guard let cutMs = watches[partition]?.comparedMs else { return }
-        let isLate = object.entries.contains {
+        let isLate = object.containsEvent {
             $0.stamp.wallMs <= cutMs && !own.context.contains($0.dot)
         }
         if isLate { watches[partition]?.hasLateArrival = true }

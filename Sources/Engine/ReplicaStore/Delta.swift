@@ -16,6 +16,8 @@ enum ObjectMutation {
         switch self {
         case .plain(.assign), .plain(.increment), .plain(.incrementDecimal): true
         case .plain(.setDeadline), .plain(.delete): false
+        case .plain(.edit(let edits)): !edits.isRemoval
+        case .plain(.replace): true
         case .dynamo(let value, _): value != nil
         case .imported: true
         }

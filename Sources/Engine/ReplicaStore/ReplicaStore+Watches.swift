@@ -74,7 +74,7 @@ extension ReplicaStore {
     mutating func noteWatchedMerge(_ handle: CacheHandle, by node: NodeNumber) {
         if injected(.actsInContests) { return }
         cache.look(handle) { entry in
-            let hasRemoteValue = entry.object.entries.contains { $0.dot.actor.node != node }
+            let hasRemoteValue = entry.object.containsEvent { $0.dot.actor.node != node }
             if hasRemoteValue { entry.hasMergedRemoteValue = true }
         }
     }

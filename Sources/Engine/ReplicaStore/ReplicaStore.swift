@@ -135,7 +135,9 @@ struct ReplicaStore: Sendable {
         }
         prune(handle: handle, &context)
         let record = store(handle: handle, &context)
-        context.work.noteStored(bytes: record.count)
+        // Encoding a collection costs more by its elements than by its bytes.
+        let isCollection = Object.needsCollections(record: record.span)
+        context.work.noteStored(bytes: isCollection ? Int(cache[handle].size) : record.count)
         return (whole ?? record, dot)
     }
 
@@ -295,7 +297,7 @@ struct ReplicaStore: Sendable {
         }
         var rest = delta.head
         rest.dropEntries(upTo: flushStamp)
-        let isWhole = rest.entries.count == delta.head.entries.count
+        let isWhole = rest.eventCount == delta.head.eventCount
         return join(
             rest, isWhole ? delta.headRecord : nil, handle: handle, source == .fetched, &context)
     }
@@ -305,7 +307,9 @@ struct ReplicaStore: Sendable {
         _ incoming: Object, _ record: [UInt8]?, handle: CacheHandle, _ isFetched: Bool,
         _ context: inout ShardContext
     ) -> StoreRefusal? {
-        if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs) {
+        if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs),
+            !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
+        {
             return .diskFull
         }
         // The result must still fit in a frame.
@@ -444,7 +448,7 @@ struct ReplicaStore: Sendable {
         var rest = cache[handle].object
         if rest.hasValue, rest.forgetEntries(untilMs: cutMs, notIn: theirs.head.context) {
             let ownMs = withObject(handle) { $0.context.newestEpochMs(of: context.settings.node) }
-            if rest.entries.isEmpty {
+            if rest.eventCount == 0 {
                 purge(handle: handle, &context)
             } else {
                 dots.notePurged(ownEpochMs: ownMs)

@@ -27,6 +27,12 @@ extension Value {
 }
 
 extension Object {
+    /// Whether this is what removing elements from `other` leaves, judging by size: a replica takes
+    /// that even on a full disk.
+    public func isCollection(smallerThan other: Object) -> Bool {
+        collections != nil && payloadSize < other.payloadSize
+    }
+
     /// Whether `mutation` would make a collection larger than `sizeMax` and than it is now. So one
     /// that merges have taken past the limit can still be changed and emptied.
     public func wouldExceed(_ sizeMax: Int, after mutation: Mutation, nowMs: UInt64) -> Bool {

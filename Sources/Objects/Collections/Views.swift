@@ -20,17 +20,6 @@ public struct KeyView: Sendable {
 }
 
 extension KeyView.Contents {
-    /// As `TYPE` replies it.
-    public var typeName: String {
-        switch self {
-        case .string: "string"
-        case .hash: "hash"
-        case .set: "set"
-        case .sortedSet: "zset"
-        case .list: "list"
-        }
-    }
-
     /// Copies all elements.
     public var value: Value {
         switch self {
@@ -44,6 +33,23 @@ extension KeyView.Contents {
 }
 
 extension Object {
+    /// The type of the value that is shown, expired or not, as `TYPE` replies it.
+    public var typeName: String {
+        switch collectionType {
+        case nil, .hyperLogLog: "string"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .list: "list"
+        }
+    }
+
+    /// Whether a client sees a value that string commands reject.
+    public func showsCollection(nowMs: UInt64) -> Bool {
+        guard let type = collectionType else { return false }
+        return type != .hyperLogLog && !isExpired(nowMs: nowMs)
+    }
+
     /// What a command sees at `nowMs`, or nil when the key is absent, deleted or expired.
     public func view(nowMs: UInt64) -> KeyView? {
         guard let table = shownTable else {

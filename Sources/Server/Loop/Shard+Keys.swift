@@ -69,7 +69,10 @@ extension Shard: KeyHost {
             done: done)
     }
 
-    func look(at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void) {
-        ownRequests.start(.exists, on: key, consistency, self, done: done)
+    func look(
+        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+        done: @escaping (Reply) -> Void
+    ) {
+        ownRequests.start(probe, on: key, consistency, self, done: done)
     }
 }

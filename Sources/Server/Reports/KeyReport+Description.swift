@@ -20,13 +20,19 @@ extension KeyReport.Replica.Copy {
 
 extension KeyReport.Replica.Object {
     init(_ object: MartletObjects.Object, nowMs: UInt64) {
-        let siblings = object.siblings(nowMs: nowMs)
+        // A collection is one value, whatever was written to it concurrently.
+        let sizes =
+            object.showsCollection(nowMs: nowMs)
+            ? [object.payloadSize] : object.siblings(nowMs: nowMs).map(\.count)
+        let latest =
+            object.collectionType == nil
+            ? Self.winner(of: object).map { Self.text($0.stamp, $0.dot) }
+            : object.events.max { $0.stamp < $1.stamp }.map { Self.text($0.stamp, $0.dot) }
         self.init(
             context: Self.text(object.context),
             digest: Self.hexadecimal(object.context.fingerprint),
-            type: siblings.isEmpty ? nil : "string", siblings: siblings.count,
-            valueBytes: siblings.first?.count ?? 0, expiresAtMs: object.deadlineMs,
-            timestamp: Self.winner(of: object).map { Self.text($0) })
+            type: sizes.isEmpty ? nil : object.typeName, siblings: sizes.count,
+            valueBytes: sizes.first ?? 0, expiresAtMs: object.deadlineMs, timestamp: latest)
     }
 
     /// The entry that GET shows: the latest register, or with counters alone the latest of them.
@@ -39,8 +45,8 @@ extension KeyReport.Replica.Object {
     }
 
     /// Wall clock in ms, the count within it, and the node that wrote: `1700000000000.3@2`.
-    private static func text(_ entry: Entry) -> String {
-        "\(entry.stamp.wallMs).\(entry.stamp.rawValue & 0xFFFF)@\(entry.dot.actor.node)"
+    private static func text(_ stamp: Timestamp, _ dot: Dot) -> String {
+        "\(stamp.wallMs).\(stamp.rawValue & 0xFFFF)@\(dot.actor.node)"
     }
 
     /// `1@1700000000000:3, 2@1700000000123:1`; dots beyond gaps stand behind.

@@ -27,7 +27,8 @@ protocol KeyHost: AnyObject {
     /// Has another node carry out a command that reads only; nil where there is no answer in time.
     func ask(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void)
-    /// Whether a quorum has the key.
+    /// Runs a read of the key at a quorum.
     func look(
-        at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void)
+        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+        done: @escaping (Reply) -> Void)
 }

@@ -48,7 +48,7 @@ final class ScanTask {
                     self.apply(.told(ScanAnswer($0), by: node))
                 }
             case .look(let key):
-                host.look(at: key, host.rules.resolve(wanted, for: key)) {
+                host.look(at: key, by: round.scan.probe, host.rules.resolve(wanted, for: key)) {
                     self.apply(.looked(at: key, $0))
                 }
             case .end(let answer): done(answer)

@@ -3,6 +3,7 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
@@ -21,6 +22,8 @@ final class ClientDesk {
     private(set) var rules: ConsistencyRules
     /// Whether those depend on the key.
     private(set) var hasKeyspaces = false
+    /// Whether the cluster is known to have the feature level of collections.
+    private(set) var hasCollections = false
     /// Counts changes of the rules.
     private(set) var rulesGeneration = 0
     /// Commands that took as long go into the slow log; .max turns it off.
@@ -71,6 +74,7 @@ final class ClientDesk {
     func follow(_ rules: ConsistencyRules) {
         self.rules = rules
         hasKeyspaces = rules.dependsOnKey
+        hasCollections = host.topology.featureLevel >= .collections
         rulesGeneration += 1
         updateUsers()
     }

@@ -16,9 +16,7 @@ final class ClientInfo {
     var libraryVersion = ""
     /// What it calls itself, in bytes.
     var textBytes: Int { name.utf8.count + libraryName.utf8.count + libraryVersion.utf8.count }
-    /// The first word of the command that came last.
-    var lastName = Keyword.none
-    /// The command that came last, when the session itself has carried it out.
+    /// The command that came last; nil if there is none of its name.
     var lastCommand: CommandID?
     var commands: UInt64 = 0
     /// What its half-received commands take.

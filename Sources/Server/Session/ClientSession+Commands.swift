@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlatform
 internal import MartletRESP
 
@@ -7,7 +8,6 @@ internal import MartletRESP
 extension ClientSession {
     /// Takes a command that the session itself carries out.
     func begin(_ id: CommandID, _ arguments: [[UInt8]]) {
-        info.lastCommand = id
         guard SessionCommands.runsAlone(id) else { return run(id, arguments) }
         guard pending.isEmpty else { return transition(.commandHeld(id, arguments: arguments)) }
         runAlone(id, arguments)
@@ -38,6 +38,20 @@ extension ClientSession {
         }
         pending.hasBarrier = false
         if options.replyMode == .skipThis { options.replyMode = .on }
+    }
+
+    /// The error for the command in the parser if it needs collections, which the cluster lacks.
+    /// Members of an earlier release would not know it.
+    func refusalByFeatureLevel(of command: CommandID) -> Reply? {
+        let inner =
+            command == .dynamoCall ? CommandUse.all(in: input.parser).last?.spec.id : command
+        guard let inner, inner.needsCollections else { return nil }
+        do throws(TopologyRefusal) {
+            try desk.host.topology.require(.collections, for: inner.description.uppercased())
+            return nil
+        } catch {
+            return .error("ERR \(error)")
+        }
     }
 
     // MARK: The commands

@@ -172,11 +172,14 @@ final class ClientSession {
     /// Starts the command that is in the parser.
     private func begin() {
         info.commands &+= 1
-        let (name, command, invocation) = input.parser.interpret()
-        info.lastName = name
+        let (command, invocation) = input.parser.interpret()
+        info.lastCommand = command
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
         if access.isScreened, !screen(invocation) { return }
+        if !desk.hasCollections, let command, let refusal = refusalByFeatureLevel(of: command) {
+            return reject(command, refusal)
+        }
         if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return

@@ -4,10 +4,10 @@ internal import MartletRESP
 extension RequestParser {
     /// The command that stands ready, and its name. Mutating, so that a session's parser is read
     /// where it is: it would be copied else, since nobody can know that it stays the same.
-    mutating func interpret() -> (Keyword, CommandID?, MartletCommands.Invocation) {
+    mutating func interpret() -> (CommandID?, MartletCommands.Invocation) {
         var command: CommandID?
         let invocation = MartletCommands.Invocation.interpret(self, command: &command)
-        return (keyword(0), command, invocation)
+        return (command, invocation)
     }
 
     /// As much of the command as the slow log shows.

@@ -137,7 +137,8 @@ struct TransactionExecution {
             for (place, part) in zip(places, parts) { replies[place] = part }
         case .command(let place): replies[place] = reply
         case .unchanged(let version):
-            if reply != .integer(version) { result = reply.isError ? reply : .nullArray }
+            guard !WatchVersion.isUnchanged(since: version, reply) else { break }
+            result = reply.isError ? reply : .nullArray
         case .version(let key):
             guard case .integer(let version) = reply else {
                 result = reply

@@ -130,7 +130,7 @@ final class OrderChecker: Checker {
             }
         case .delete: nil
         // Not among the commands of such a key.
-        case .increment, .incrementDecimal: current
+        case .increment, .incrementDecimal, .edit, .replace: current
         }
     }
 

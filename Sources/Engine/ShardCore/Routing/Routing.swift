@@ -12,6 +12,7 @@ struct Routing: Sendable {
     let node: NodeNumber
     private(set) var epoch: UInt64
     private(set) var flushStamp: Timestamp
+    private(set) var featureLevel: FeatureLevel
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -48,6 +49,7 @@ struct Routing: Sendable {
         self.node = node
         epoch = topology.epoch
         flushStamp = Timestamp(rawValue: topology.flushStamp)
+        featureLevel = topology.featureLevel
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -175,6 +177,7 @@ struct Routing: Sendable {
         sets = Array(repeating: nil, count: fences.count)
         epoch = topology.epoch
         flushStamp = stamp
+        featureLevel = topology.featureLevel
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)

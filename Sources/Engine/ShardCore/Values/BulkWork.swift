@@ -135,7 +135,7 @@ public struct StreamTally: Sendable {
     private mutating func accepts(_ object: Object) -> Bool {
         let stamp = object.latestStamp
         guard stamp <= stampLimit,
-            flushed == .zero || !object.entries.contains(where: { $0.stamp <= flushed })
+            flushed == .zero || !object.containsEvent(where: { $0.stamp <= flushed })
         else { return false }
         latestStamp = max(latestStamp, stamp)
         return true

@@ -134,16 +134,7 @@ extension SessionTable {
 
 extension ClientInfo {
     /// The command that came last, as CLIENT LIST writes it.
-    var commandName: String {
-        // Only what is a command: a word of the client's own could look like a line of this list.
-        guard let first = CommandTable.name(lastName) else { return "NULL" }
-        // The session keeps its own commands apart, since their subcommands are shown, too.
-        if let lastCommand {
-            let name = CommandTable.spec(lastCommand).name
-            if name == first || name.hasPrefix(first + "|") { return name }
-        }
-        return first
-    }
+    var commandName: String { lastCommand?.description ?? "NULL" }
 }
 
 extension ClientDesk {
