@@ -180,6 +180,12 @@ public enum InjectedBug: CaseIterable, Sendable {
     case watermarkFollowsClock
     /// A deadline that has passed applies to increments that were made later and had not seen it.
     case expiresUnseenIncrements
+    /// A merge of concurrent collections keeps the elements of one side only.
+    case mergeDropsConcurrentAdds
+    /// A collection's tombstone removes elements that it has not seen.
+    case removalBeatsUnseenAdd
+    /// A live collection is taken for a tombstone, and purged.
+    case purgesLiveCollections
     /// A flush leaves the trees as they are.
     case treesOutliveFlush
     /// Counting what is stored looks away from what is stored meanwhile.

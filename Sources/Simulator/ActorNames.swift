@@ -48,6 +48,10 @@ struct ActorNames {
             }
             words.append(word + "/" + text(entry.dot, key: key))
         }
+        if let type = object.collectionType {
+            let dots = Set(object.events.dropFirst(object.entries.count).map(\.dot)).sorted()
+            words.append("\(type)[" + dots.map { text($0, key: key) }.joined(separator: " ") + "]")
+        }
         for mark in object.covered {
             let dot = Dot(actor: mark.actor, counter: mark.counter)
             words.append("without" + Self.text(mark.total) + "/" + text(dot, key: key))

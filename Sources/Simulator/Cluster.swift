@@ -125,6 +125,7 @@ final class Cluster {
             addNode()
             self[index].highestLevel = options.builds?[index - 1] ?? .highest
             self[index].disk.facts.topology = topology
+            self[index].disk.facts.directoryLevel = topology.featureLevel
             self[index].disk.facts.consensus = RaftStored(
                 agreedOn: topology,
                 voters: (1...options.voters).map { NodeNumber(rawValue: UInt16($0)) })

@@ -50,6 +50,8 @@ struct ClusterOptions {
     var control = ControlPlane.Settings()
     /// The highest feature level of each node's first build; nil for a run without upgrades.
     var builds: [FeatureLevel]?
+    /// The level at which the cluster is founded.
+    var featureLevel = FeatureLevel.initial
 
     /// Bounds that are far away in a server; nil leaves them there.
     struct Bounds {

@@ -105,8 +105,9 @@ struct DotLedger {
         made[key, default: []].append(dot)
         let entry = object.entries.first { $0.dot == dot }
         let value = entry.flatMap(Self.value)
+        let stamp = entry?.stamp ?? object.events.first { $0.dot == dot }?.stamp
         facts[Event(key: key, dot: dot)] = Fact(
-            stamp: entry?.stamp, value: value, context: object.context, origin: origin)
+            stamp: stamp, value: value, context: object.context, origin: origin)
         if let value { dots[value, default: []].append(Event(key: key, dot: dot)) }
     }
 
@@ -160,7 +161,7 @@ struct DotLedger {
             return isMade(key, dot) ? nil : dot
         }
         // A node that stands in knows its earlier ones by a client's context only, or not at all.
-        for entry in object.entries
+        for entry in object.events
         where entry.dot.actor.node == node && object.context.exceptions.contains(entry.dot) {
             if !isMade(key, entry.dot), !dots.contains(entry.dot) { dots.append(entry.dot) }
         }

@@ -80,7 +80,7 @@ extension NodeLoop {
         for case .write(.put(.objects, let name, let record)) in effects {
             guard let key = try? RecordKey.parseHead(name),
                 var grave = try? Object(decoding: cluster[index].disk.records[key] ?? []),
-                let after = try? Object(decoding: record)
+                !grave.needsCollections, let after = try? Object(decoding: record)
             else { continue }
             let staying = grave.context.entries.map(\.actor).filter { actor in
                 after.context.counter(of: actor) > 0 || state.topology.member(actor.node) != nil

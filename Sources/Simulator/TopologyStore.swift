@@ -9,12 +9,12 @@ final class TopologyStore: Sendable {
     private let made = Mutex<[[Int]: Topology]>([:])
 
     func topology(_ options: Cluster.Options) throws -> Topology {
-        let shape = [options.nodes, options.n, options.partitions, options.zones]
+        let level = Int(options.featureLevel.rawValue)
+        let shape = [options.nodes, options.n, options.partitions, options.zones, level]
         if let known = made.withLock({ $0[shape] }) { return known }
         var topology = Topology.founded(
             by: Cluster.description(1, zones: options.zones), clusterID: Cluster.clusterID,
-            n: options.n,
-            partitions: options.partitions)
+            n: options.n, partitions: options.partitions, featureLevel: options.featureLevel)
         for index in 2..<max(2, options.nodes + 1) {
             let change = TopologyChange.join(Cluster.description(index, zones: options.zones))
             topology = try topology.applying(change, clusterIsEmpty: true)

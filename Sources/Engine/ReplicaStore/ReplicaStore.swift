@@ -338,6 +338,16 @@ struct ReplicaStore: Sendable {
         if injected(.overwritesInsteadOfMerging) {
             return exchange(&object, with: incoming) != incoming
         }
+        if injected(.mergeDropsConcurrentAdds), incoming.needsCollections, incoming.hasValue,
+            let result = object.replaced(by: incoming, nowMs: nowMs)
+        {
+            return exchange(&object, with: result) != result
+        }
+        if injected(.removalBeatsUnseenAdd), incoming.needsCollections, !incoming.hasValue,
+            !object.context.includes(incoming.context)
+        {
+            object.dropEntries(upTo: object.latestStamp)
+        }
         if injected(.expiresUnseenIncrements) { return object.merge(incoming) }
         if injected(.lastWriterWins) {
             guard object.merge(incoming) else { return false }

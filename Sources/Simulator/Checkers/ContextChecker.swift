@@ -18,7 +18,10 @@ final class ContextChecker: Checker {
         case .stored(let node, let key, let object):
             let count = object.context.actorCount
             if count >= most { cases += 1 }
-            guard count > most, count > object.liveActorCount else { return }
+            // A key that has held a collection keeps all its actors.
+            guard !object.needsCollections, count > most, count > object.liveActorCount else {
+                return
+            }
             let name = scene.cluster[node].name
             scene.fail(self, "\(Text.show(key.bytes)): \(count) actors at \(name), bound \(most)")
         case .answered(let number, .bulk(let token)):

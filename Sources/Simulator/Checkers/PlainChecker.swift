@@ -15,7 +15,9 @@ final class PlainChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
         case .healed:
-            for key in scene.history.keys { judge(key, Self.rules(scene), scene) }
+            for key in scene.history.keys where CollectionKey(key) == nil {
+                judge(key, Self.rules(scene), scene)
+            }
             keysJudged = scene.history.keys.count
         case .changed:
             // Flushes and moves may take away what was acknowledged.

@@ -10,10 +10,15 @@ internal import MartletRecords
 final class PurgeChecker: Checker {
     let rule = Rule.purgedStaysGone
     private(set) var cases = 0
+    /// The element writes that purged tombstones still held. Looked up and never iterated.
+    private var residues: [ObjectKey: Set<Dot>] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
-        case .purged: cases += 1
+        case .purged(_, let key, let tombstone):
+            cases += 1
+            guard tombstone.needsCollections else { break }
+            residues[key, default: []].formUnion(tombstone.events.map(\.dot))
         case .stored(let node, let key, let object), .hinted(let node, let key, let object):
             check(node, key, object, scene)
         default: break
@@ -25,6 +30,9 @@ final class PurgeChecker: Checker {
         // What it has there nobody is told before it was compared.
         guard !scene.isUnverified(key, on: node) else { return }
         cases += 1
+        if object.needsCollections, object.isLive(nowMs: scene.cluster.now(node).wallMs) {
+            checkElements(of: object, key, at: node, grave, scene)
+        }
         // The tombstone itself may, where a replica was away.
         let returned = object.entries.first { entry in
             guard grave.context.contains(entry.dot) else { return false }
@@ -43,6 +51,18 @@ final class PurgeChecker: Checker {
         }
         let name = scene.cluster[node].name
         scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")
+    }
+
+    private func checkElements(
+        of object: Object, _ key: ObjectKey, at node: Int, _ grave: Object, _ scene: Scene
+    ) {
+        // The head's own entries come first, and may be those of the tombstone.
+        let returned = object.events.dropFirst(object.entries.count).first {
+            grave.context.contains($0.dot) && residues[key]?.contains($0.dot) != true
+        }
+        guard let returned else { return }
+        let name = scene.cluster[node].name
+        scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(returned.dot), which was purged")
     }
 }
 

@@ -13,7 +13,7 @@ final class ScanChecker: Checker {
         switch observation {
         case .scanned(let scan): scans.append(scan)
         case .healed:
-            for key in scene.history.keys { judge(key, scene) }
+            for key in scene.history.keys where CollectionKey(key) == nil { judge(key, scene) }
         default: break
         }
     }

@@ -67,6 +67,8 @@ enum Mistake: Sendable {
         static let oneReplica = Needs(rawValue: 16_384)
         /// A cluster that grows from a single node.
         static let oneNode = Needs(rawValue: 1 << 20)
+        /// Clients of collections.
+        static let collections = Needs(rawValue: 1 << 21)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -95,6 +97,9 @@ enum Mistake: Sendable {
             [.purges, .quorums]
         case .trustsBeingAlone, .trustsOldPlacement: [.purges, .oneNode]
         case .standInGoesOn: .fallbacks
+        case .mergeDropsConcurrentAdds: [.collections, .quorums]
+        case .removalBeatsUnseenAdd: [.collections, .fallbacks]
+        case .purgesLiveCollections: [.collections, .purges]
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
         case .seedsWithoutTree: .seeds
         case .purgesWhileSeeding: [.seeds, .purges]
@@ -125,7 +130,7 @@ enum Mistake: Sendable {
         case .purgesBeforeHints, .purgesByMajority: [.isolation]
         case .repliesBeforeSync, .checksBeforeSync: [.blackoutAfterRead]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
-        case .standInGoesOn: [.isolation]
+        case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .skipsDrain: [.loss]
         case .purgesWhileSeeding: [.longAbsence]
         case .countsStandInsForAll: [.cut]

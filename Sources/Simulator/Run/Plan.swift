@@ -1,6 +1,7 @@
 internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 
 /// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
@@ -36,6 +37,8 @@ struct Plan {
     var wishes: [Reshaping.Wish]?
     /// Whether a client scans and exports.
     var hasScans = false
+    /// Whether there are clients of collections.
+    var hasCollections = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
@@ -49,7 +52,12 @@ struct Plan {
         }
         if case .none = mistake {
             options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes)
+            hasCollections =
+                storm == nil && options.builds == nil && CollectionClients.areInRun(of: seed)
+        } else {
+            hasCollections = mistake.needs.contains(.collections)
         }
+        if hasCollections { options.featureLevel = .collections }
     }
 
     private init(dataOf seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
@@ -235,6 +243,7 @@ struct Plan {
             + "r \(options.consistency.r), w \(options.consistency.w), "
             + "pr \(options.consistency.pr), pw \(options.consistency.pw), "
             + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
-            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0); faults: \(names)"
+            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
+            + "\(hasCollections ? ", collections" : ""); faults: \(names)"
     }
 }

@@ -69,6 +69,8 @@ extension PlantedBug {
         case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
+        case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections:
+            [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge]
         // A request in flight brings the value back, or shows it.
         case .purgesAtOnce: [.purgedStaysGone, .plainCommands]
         // The new write takes a dot that was purged.

@@ -97,6 +97,7 @@ public struct PlantedBug: Sendable {
             .watermarkFollowsClock:
             [.flushes]
         case .standInGoesOn, .standInReusesActors, .expiresUnseenIncrements: [.data]
+        case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
@@ -239,6 +240,9 @@ public struct PlantedBug: Sendable {
         switch bug {
         case .watermarkFollowsClock: ("the purge watermark ignores a flush's timestamps", 100)
         case .expiresUnseenIncrements: ("a purged deadline expires a new counter", 300)
+        case .mergeDropsConcurrentAdds: ("a merge drops one side's concurrent elements", 30)
+        case .removalBeatsUnseenAdd: ("a deletion removes elements that it has not seen", 300)
+        case .purgesLiveCollections: ("a live collection is purged as a tombstone", 100)
         case .purgesWhileSeeding: ("tombstones go while a newcomer has what they delete", 3000)
         case .seedsWithoutTree: ("what is copied in bulk is in no tree", 100)
         case .shedsNothing: ("a replica keeps keys that have fewer replicas by now", 100)

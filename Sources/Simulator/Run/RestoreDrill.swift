@@ -236,7 +236,7 @@ final class RestoreDrill {
         let object = knownAnywhere(key)
         let own = value.map { cluster.ledger.dots(of: $0, key) }
         guard own?.contains(where: object.context.contains) ?? true else { return false }
-        return object.entries.contains { entry in
+        return object.containsEvent { entry in
             superseded[key]?.contains(entry.dot) == false
                 && entry.stamp.rawValue > scene.confirmedFlush
         }
@@ -267,5 +267,6 @@ final class RestoreDrill {
 }
 
 extension Reply {
-    fileprivate var isFailure: Bool { if case .error = self { true } else { false } }
+    /// `WRONGTYPE` is none: it shows that the key holds a collection.
+    fileprivate var isFailure: Bool { isError && self != .error(CommandFailure.wrongType.text) }
 }

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
@@ -26,6 +27,7 @@ final class Simulation {
     private let pipelines: Pipelines?
     private let scanner: Scanner
     private var renewals: Renewals?
+    private var collections: CollectionClients?
     private let reshaping: Reshaping?
     private let upgrades: Upgrades?
     /// What happens instead in runs about agreement.
@@ -67,6 +69,7 @@ final class Simulation {
         pipelines = plan.pipelines.map { [scene] in Pipelines(scene, $0, &random) }
         scanner = Scanner(scene, &random)
         renewals = Renewals(scene.cluster, mistake)
+        collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
         reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
         upgrades = Upgrades(scene)
         storm = plan.storm.map { [scene] in
@@ -74,7 +77,7 @@ final class Simulation {
         }
         aimed = plan.aimedFaults.map { [scene, faults] in Storm(scene, $0, faults, &random) }
         self.random = random
-        checkers = [
+        let general: [any Checker] = [
             AcknowledgementChecker(), DurabilityChecker(), ConvergenceChecker(), ReadChecker(),
             CausalityChecker(), RemovalChecker(), MonotonicReadChecker(), CounterChecker(),
             ExpiryChecker(), ContextChecker(), HandoffChecker(), RefusalChecker(), OrderChecker(),
@@ -83,6 +86,7 @@ final class Simulation {
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(),
         ]
+        checkers = general + CollectionType.allCases.map { CollectionChecker($0) }
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
@@ -122,6 +126,7 @@ final class Simulation {
         for index in workload.sessions.indices { step(index) }
         pipelines?.step()
         renewals?.step()
+        collections?.step()
         if plan.hasScans { scanner.step() }
         reshaping?.step()
         upgrades?.step()
@@ -477,7 +482,7 @@ final class Simulation {
             // Where contexts are cut, what was replaced may come back as a sibling when replicas
             // meet: then it takes more than one read.
             for node in scene.mayPrune ? nodes : [one] {
-                check([cluster.submit([Array("DGET".utf8), key.bytes], at: node, all)])
+                check([cluster.submit(Self.read(key, by: "DGET"), at: node, all)])
             }
             guard !isBroken else { return }
         }
@@ -485,10 +490,15 @@ final class Simulation {
         let groups = plan.isTight ? nodes.map { [$0] } : [nodes]
         for key in scene.history.keys {
             for group in groups {
-                check(group.map { cluster.submit([Array("GET".utf8), key.bytes], at: $0) })
+                check(group.map { cluster.submit(Self.read(key, by: "GET"), at: $0) })
             }
             guard !isBroken else { return }
         }
+    }
+
+    /// - Parameter command: for a string.
+    private static func read(_ key: ObjectKey, by command: String) -> [[UInt8]] {
+        [Array((CollectionKey(key) == nil ? command : "DUMP").utf8), key.bytes]
     }
 
     /// With nothing wrong any more, everything must succeed.
@@ -515,6 +525,7 @@ final class Simulation {
         exercise.faults.add(drilled)
         exercise.requests = requests
         if let pipelines { exercise.requests.add(pipelines.requests) }
+        if let collections { exercise.requests.add(collections.requests) }
         exercise.requests.add(scanner.requests)
         exercise.requests.add("changes of keyspaces", keyspaces.changes)
         for counters in counters {

@@ -1,4 +1,5 @@
 package import MartletAntiEntropy
+internal import MartletInjection
 package import MartletObjects
 package import MartletPlacement
 package import MartletRecords
@@ -27,6 +28,9 @@ extension Object {
 
     func digest(at position: Position, fingerprint: UInt64) -> KeyMark {
         let mixed = (fingerprint ^ position.rawValue) &* 0x9E37_79B9_7F4A_7C15
+        if injected(.purgesLiveCollections), needsCollections {
+            return KeyMark(value: mixed | 1, isTombstone: true)
+        }
         return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: lifetime == .over)
     }
 

@@ -1,0 +1,248 @@
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
+
+/// The collections of one type keep their conflict rules: see `CollectionClients`.
+///
+/// - No read shows, and no replica ends up with, an element that nobody added.
+/// - An acknowledged add is there in the end, unless a removal may have seen it.
+/// - An element that was added once stays away after an acknowledged removal that has seen it.
+/// - Increments add up, and a push goes beyond every element that it has seen.
+///
+/// A write is not judged if a flush may have covered it, or if a disk has lost a state of its key
+/// since it began.
+final class CollectionChecker: Checker {
+    let rule: Rule
+    private(set) var cases = 0
+    private let type: CollectionType
+
+    /// What clients have asked of one key, without refused commands.
+    private struct Commands {
+        var adds: [(element: [UInt8], operation: History.Operation)] = []
+        /// Both looked up and never iterated.
+        var addCounts: [[UInt8]: Int] = [:]
+        var removals: [[UInt8]: [History.Operation]] = [:]
+        var deletions: [History.Operation] = []
+        /// Pops without a reply: each may have taken any one element.
+        var unknownPops = 0
+        var reads: [History.Operation] = []
+    }
+
+    init(_ type: CollectionType) {
+        self.type = type
+        rule =
+            switch type {
+            case .hash: .hashesMerge
+            case .set: .setsMerge
+            case .sortedSet: .sortedSetsMerge
+            case .list: .listsMerge
+            case .hyperLogLog: .hyperLogLogsMerge
+            }
+    }
+
+    func observe(_ observation: Observation, in scene: Scene) {
+        guard case .healed = observation else { return }
+        for key in scene.history.keys {
+            guard let kind = CollectionKey(key), kind.type == type, kind.use != .mixed else {
+                continue
+            }
+            check(key, scene)
+        }
+    }
+
+    private func check(_ key: ObjectKey, _ scene: Scene) {
+        let commands = Self.sort(scene.history.operations(on: key))
+        let object = scene.cluster.settled(key) ?? Object()
+        let value = object.view(nowMs: 0)?.value
+        let elements = Self.elements(of: value)
+        let present = Set(elements)
+        checkAdds(commands, scene) { element in
+            type == .hyperLogLog ? Self.counts(element, in: object) : present.contains(element)
+        }
+        guard type != .hyperLogLog else { return }
+        checkOrigins(elements, "the end state of \(Text.show(key.bytes))", commands, scene)
+        for read in commands.reads {
+            scene.shares.noteJudged(read.number, by: name)
+            checkOrigins(read.elementsShown, read.text, commands, scene)
+        }
+        checkRemovals(present, commands, scene)
+        if type == .list { checkOrder(elements, commands, scene) }
+        checkCounter(key, value, scene)
+    }
+
+    // MARK: Rules
+
+    private func checkOrigins(
+        _ elements: [[UInt8]], _ source: @autoclosure () -> String, _ commands: Commands,
+        _ scene: Scene
+    ) {
+        for element in elements where commands.addCounts[element] == nil {
+            guard !element.elementsEqual(CollectionClients.counter.utf8) else { continue }
+            scene.fail(self, "\(source()) has \(Text.show(element)), which nobody added")
+        }
+        // A flush has commands that are in flight start again.
+        if scene.flushes.isEmpty, Set(elements).count < elements.count {
+            scene.fail(self, "\(source()) has an element twice")
+        }
+    }
+
+    private func checkAdds(_ commands: Commands, _ scene: Scene, isPresent: ([UInt8]) -> Bool) {
+        var lost: [History.Operation] = []
+        for (element, add) in commands.adds where add.isAcknowledged {
+            // A `PFADD` that changes no register writes nothing.
+            guard type != .hyperLogLog || add.hasChanged, isJudged(add, scene) else { continue }
+            let mayBeRemoved = ((commands.removals[element] ?? []) + commands.deletions).contains {
+                !$0.isAcknowledged || $0.endedNs ?? .max >= add.startedNs
+            }
+            guard !mayBeRemoved else { continue }
+            cases += 1
+            scene.shares.noteJudged(add.number, by: name)
+            if !isPresent(element) { lost.append(add) }
+        }
+        guard lost.count > commands.unknownPops, let add = lost.last else { return }
+        scene.fail(self, "\(add.text) was acknowledged and is lost; \(lost.count) in all")
+    }
+
+    private func checkRemovals(_ present: Set<[UInt8]>, _ commands: Commands, _ scene: Scene) {
+        for (element, add) in commands.adds where commands.addCounts[element] == 1 {
+            if add.isAcknowledged, scene.flushes.fate(of: add) == .flushed {
+                if present.contains(element) { scene.fail(self, "\(add.text) outlived a flush") }
+                continue
+            }
+            let removal =
+                commands.removals[element]?.first(where: \.hasChanged)
+                ?? commands.deletions.first { $0.hasChanged && hasSeen($0, add, scene) }
+            guard let removal, isJudged(add, scene), isJudged(removal, scene) else { continue }
+            cases += 1
+            scene.shares.noteJudged(removal.number, by: name)
+            guard present.contains(element) else { continue }
+            scene.fail(self, "\(removal.text) removed \(Text.show(element)), which is back")
+        }
+    }
+
+    private func checkOrder(_ elements: [[UInt8]], _ commands: Commands, _ scene: Scene) {
+        let pushes = commands.adds.compactMap { element, push in
+            elements.firstIndex(of: element).map { (index: $0, push: push) }
+        }.filter { $0.push.isAcknowledged && isJudged($0.push, scene) }
+        for (earlier, later) in zip(pushes, pushes.dropFirst())
+        where hasSeen(later.push, earlier.push, scene) {
+            cases += 1
+            guard (later.index > earlier.index) != (later.push.name == "RPUSH") else { continue }
+            scene.fail(self, "\(later.push.text) is on the wrong side of \(earlier.push.text)")
+        }
+    }
+
+    private func checkCounter(_ key: ObjectKey, _ value: Value?, _ scene: Scene) {
+        var increments = Increments()
+        for operation in scene.history.operations(on: key) {
+            guard let place = ["HINCRBY": 3, "ZINCRBY": 2][operation.name] else { continue }
+            increments.note(operation, amountAt: place, scene)
+        }
+        guard !increments.isEmpty else { return }
+        guard scene.damage.nodeCount(key) == 0 else {
+            return scene.excuse(self, "a disk lost some")
+        }
+        cases += 1
+        let counter = Array(CollectionClients.counter.utf8)
+        var sum: Int? = 0
+        if case .hash(let fields) = value, let field = fields.first(where: { $0.name == counter }) {
+            sum = Int(String(decoding: field.value, as: UTF8.self))
+        } else if case .sortedSet(let members) = value {
+            sum = Int(exactly: members.first { $0.member == counter }?.score ?? 0)
+        }
+        guard !increments.mayAddUp(to: sum ?? -1) else { return }
+        scene.fail(self, "the counter of \(Text.show(key.bytes)) is \(sum ?? -1): \(increments)")
+    }
+
+    // MARK: What may be assumed
+
+    private func isJudged(_ write: History.Operation, _ scene: Scene) -> Bool {
+        guard scene.flushes.fate(of: write) == .kept else {
+            scene.excuse(self, "flushed meanwhile")
+            return false
+        }
+        guard scene.damage.nodeCount(write.key, sinceNs: write.startedNs) == 0 else {
+            scene.excuse(self, "a disk lost some")
+            return false
+        }
+        return true
+    }
+
+    /// Whether `later` has read one of the primaries that had acknowledged `earlier`.
+    private func hasSeen(_ later: History.Operation, _ earlier: History.Operation, _ scene: Scene)
+        -> Bool
+    {
+        guard earlier.isAcknowledged, earlier.endedNs ?? .max < later.startedNs else {
+            return false
+        }
+        let counts = scene.cluster.reigns.replicaCounts(of: later.key, since: nil)
+        let n = counts.lowerBound
+        return counts.count == 1
+            && earlier.consistency.bounded(by: n).pw + later.consistency.bounded(by: n).pr > n
+    }
+
+    // MARK: Reading histories and values
+
+    private static func sort(_ operations: [History.Operation]) -> Commands {
+        var commands = Commands()
+        for operation in operations where !operation.isRefused {
+            let last = operation.words[operation.words.count - 1]
+            switch operation.name {
+            case "HSET", "SADD", "ZADD", "LPUSH", "RPUSH", "PFADD":
+                let element = operation.name == "HSET" ? operation.words[2] : last
+                commands.adds.append((element, operation))
+                commands.addCounts[element, default: 0] += 1
+            case "HDEL", "SREM", "ZREM", "LREM":
+                commands.removals[last, default: []].append(operation)
+            case "LPOP":
+                if !operation.isAcknowledged { commands.unknownPops += 1 }
+                for element in operation.elementsShown {
+                    commands.removals[element, default: []].append(operation)
+                    commands.reads.append(operation)
+                }
+            case "DEL": commands.deletions.append(operation)
+            case "HKEYS", "SMEMBERS", "ZRANGE", "LRANGE":
+                if operation.isAcknowledged { commands.reads.append(operation) }
+            default: break
+            }
+        }
+        return commands
+    }
+
+    private static func elements(of value: Value?) -> [[UInt8]] {
+        switch value {
+        case nil, .string: []
+        case .hash(let fields): fields.map(\.name)
+        case .set(let members), .list(let members): members
+        case .sortedSet(let members): members.map(\.member)
+        }
+    }
+
+    /// Whether adding the element to the HyperLogLog would change nothing.
+    private static func counts(_ element: [UInt8], in object: Object) -> Bool {
+        let input = EvaluationInput(string: object.visible(nowMs: 0), nowMs: 0)
+        return Operation("PFADD", arguments: [element]).evaluate(input).reply == .integer(0)
+    }
+}
+
+extension History.Operation {
+    /// Whether its reply says that it has added or removed something.
+    fileprivate var hasChanged: Bool {
+        switch outcome {
+        case .acknowledged(.integer(let count)): count > 0
+        case .acknowledged(.bulk): true
+        case .acknowledged, .unknown, .refused: false
+        }
+    }
+
+    fileprivate var elementsShown: [[UInt8]] {
+        switch outcome {
+        case .acknowledged(.bulk(let element)): [element]
+        case .acknowledged(.array(let items)), .acknowledged(.set(let items)):
+            items.compactMap { if case .bulk(let element) = $0 { element } else { nil } }
+        case .acknowledged, .unknown, .refused: []
+        }
+    }
+}
