@@ -137,13 +137,25 @@ extension ClusterScenarios.TransactionScenarios {
         let node = try Server.alone(["flush": "yes"])
         let client = try node.connect()
         for isFlushed in [false, true] {
-            if !isFlushed { #expect(try client.call("SET", "k", "1", "PX", "300") == .ok) }
+            #expect(try client.call("SET", "k", "1", "PX", isFlushed ? "600000" : "300") == .ok)
             #expect(try client.call("WATCH", "k") == .ok)
             if isFlushed { #expect(try node.call("FLUSHALL") == .ok) }
             try wait(for: "the key to go") { try node.call("EXISTS", "k") == .integer(0) }
             #expect(try client.call("MULTI") == .ok)
             #expect(try client.call("INCR", "k") == Self.queued)
             #expect(try client.call("EXEC") == .nullArray)
+        }
+    }
+
+    @Test func `a flush does not change a watched key that is absent`() throws {
+        let node = try Server.alone(["flush": "yes"])
+        let client = try node.connect()
+        _ = try client.pipeline([["SET", "deleted", "1"], ["DEL", "deleted"]])
+        for key in ["deleted", "unknown"] {
+            #expect(try client.call("WATCH", key) == .ok)
+            #expect(try node.call("FLUSHALL") == .ok)
+            #expect(
+                try client.pipeline([["MULTI"], ["GET", key], ["EXEC"]]).last == .array([.null]))
         }
     }
 }

@@ -25,7 +25,7 @@ equal($redis->exists('perl'), 1, 'exists');
 equal($redis->expire('perl', 100), 1, 'expire');
 equal($redis->ttl('perl') > 0 ? 1 : 0, 1, 'ttl');
 equal($redis->info->{redis_mode}, 'standalone', 'info');
-equal(eval { $redis->lpush('list', 1); 'a reply' } || 'an error', 'an error', 'lpush');
+equal(eval { $redis->blpop('list', 1); 'a reply' } || 'an error', 'an error', 'blpop');
 my @replies;
 $redis->incr('perl:count', sub { push @replies, $_[0] }) for 1 .. 100;
 $redis->wait_all_responses;
