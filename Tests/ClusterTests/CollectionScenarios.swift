@@ -1,6 +1,5 @@
 import MartletEssentials
 import MartletRESP
-import MartletTestSupport
 import Testing
 
 extension ClusterScenarios {
