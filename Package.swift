@@ -81,6 +81,13 @@ extension Target {
         exclude += inputs
         return self
     }
+
+    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
+    func skippingExclusivityChecks() -> Target {
+        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
+        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
+        return self
+    }
 }
 
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
@@ -155,13 +162,14 @@ let package = Package(
         library("PeerProtocol", ["Essentials", "Hashing"]),
         library("Objects", ["Causality", "Essentials", "Hashing"]),
         library("Records", ["Essentials", "Hashing", "Placement"]),
+        library("RDB", ["Essentials", "Objects"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
         library("Consensus", ["Essentials", "Injection"]),
         library(
             "Commands",
             [
-                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RESP",
+                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
             ]),
         library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
@@ -219,7 +227,8 @@ let package = Package(
                 "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
                 "RESP",
                 "Records",
-            ]),
+            ]
+        ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
@@ -237,7 +246,7 @@ let package = Package(
             "martlet-dump",
             [
                 "CZlib", "Essentials", "Hashing", "MartletBuild", "MartletClient", "Objects",
-                "Platform",
+                "Platform", "RDB",
             ]),
         program(
             "martlet-sim",
@@ -246,19 +255,23 @@ let package = Package(
                 "Simulator",
             ]),
 
+        support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
         tests("EssentialsTests", ["Essentials", "Hashing"]),
         tests("BackupsTests", ["Backups", "Essentials"]),
         tests("CausalityTests", ["Causality", "Essentials"]),
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
+        support("RDBSamples", ["Essentials", "Objects", "RDB"]),
+        tests("RDBTests", ["Objects", "RDB", "RDBSamples"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
         tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),
         tests(
             "CommandsTests",
             [
-                "Commands", "Essentials", "Objects", "Placement", "RESP", "TestSupport",
+                "Causality", "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP",
+                "TestSupport",
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
@@ -280,11 +293,12 @@ let package = Package(
                 "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
+        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
-            "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
+            "StorageTests",
+            ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(
@@ -299,7 +313,7 @@ let package = Package(
                 "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
-                "Server", "Settings", "Storage", "TestSupport",
+                "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),
         tests(
             "MartletClientTests",
@@ -320,8 +334,8 @@ let package = Package(
             "FuzzTests",
             [
                 "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
-                "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
+                "Hashing", "Membership", "Objects", "PeerProtocol", "Placement", "RDB",
+                "RDBSamples", "RESP", "Records",
             ]),
         tests("RepositoryTests", []),
     ]
