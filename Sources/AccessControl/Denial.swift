@@ -6,12 +6,14 @@ public enum Denial: Sendable, Equatable {
     case command(CommandID)
     /// The first key that is not allowed, and its index among the arguments.
     case key([UInt8], index: Int)
+    /// A `BY` or `GET` pattern of `SORT`, which needs read access to all keys.
+    case pattern([UInt8], index: Int, isWeight: Bool)
 
     /// The `reason` of an entry of `ACL LOG`.
     public var reason: String {
         switch self {
         case .command: "command"
-        case .key: "key"
+        case .key, .pattern: "key"
         }
     }
 
@@ -19,15 +21,19 @@ public enum Denial: Sendable, Equatable {
     public var object: [UInt8] {
         switch self {
         case .command(let id): [UInt8](CommandTable.spec(id).name)
-        case .key(let key, _): key
+        case .key(let key, _), .pattern(let key, _, _): key
         }
     }
 
     public var reply: Reply {
+        if case .pattern(_, _, let isWeight) = self {
+            let option = isWeight ? "BY" : "GET"
+            return .error("ERR \(option) option of SORT denied due to insufficient ACL permissions.")
+        }
         let action =
             switch self {
             case .command: "run the '\(object.text)' command"
-            case .key: "access one of the keys used as arguments"
+            case .key, .pattern: "access one of the keys used as arguments"
             }
         return .error("NOPERM this user has no permissions to \(action)")
     }
@@ -37,7 +43,7 @@ public enum Denial: Sendable, Equatable {
         let action =
             switch self {
             case .command: "execute the command or subcommand"
-            case .key: "touch the specified keys"
+            case .key, .pattern: "touch the specified keys"
             }
         return .error(
             "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
@@ -55,7 +61,7 @@ public enum Denial: Sendable, Equatable {
     var progress: Int {
         switch self {
         case .command: -1
-        case .key(_, let index): index
+        case .key(_, let index), .pattern(_, let index, _): index
         }
     }
 }

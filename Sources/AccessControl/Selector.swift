@@ -55,6 +55,9 @@ struct Selector: Sendable {
             let name = arguments.argument(key.index)
             if !keys.allows(name, .needed(for: key.access)) { return .key(name, index: key.index) }
         }
+        if let index = use.keyPatternIndex(in: arguments), !keys.allowsEveryKey(.read) {
+            return .pattern(arguments.argument(index), index: index, isWeight: arguments.keyword(index - 1) == "by")
+        }
         return nil
     }
 }

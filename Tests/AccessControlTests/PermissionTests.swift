@@ -41,9 +41,12 @@ import Testing
         let writer = try user("+@all %W~own")
         for spec in CommandTable.flat where !spec.keys.isEmpty {
             for prefix in [[], words("DCALL DO"), words("DCALL ONCE do UNTIL 1 DO")] {
-                let request = prefix + sample(spec, "own")
+                var request = prefix + sample(spec, "own")
+                for keys in spec.keys where keys.isCounted {
+                    request[prefix.count + keys.first - 1] = bytes("1")
+                }
                 #expect(owner.denial(of: ArgumentList(request)) == nil)
-                for keys in spec.keys {
+                for keys in spec.keys where keys.search == nil {
                     var foreign = request
                     let index = prefix.count + keys.first
                     foreign[index] = bytes("other")
@@ -51,7 +54,7 @@ import Testing
                         owner.denial(of: ArgumentList(foreign))
                             == .key(bytes("other"), index: index))
                 }
-                guard !spec.keys.contains(where: { $0.access.contains(.variable) }) else {
+                guard !spec.keys.contains(where: { $0.access.contains(.variable) || $0.search != nil }) else {
                     continue
                 }
                 let reads = spec.keys.contains { $0.access.contains(.access) }
@@ -84,6 +87,14 @@ import Testing
         ("+@all %R~a %W~b", "COPY a b", true), ("+@all %R~a %W~b", "RENAME a b", false),
         ("+@all %R~k* %W~*k", "GETSET k v", false), ("+@all %R~k %W~k", "GETSET k v", true),
         ("+mget ~a (+mget ~b)", "MGET b", true), ("+mget ~a (+mget ~b)", "MGET a b", false),
+        ("+@all ~a*", "SORT a BY nosort GET # STORE ab", true),
+        ("+@all ~a*", "SORT a BY a*", false), ("+@all ~a*", "SORT_RO a GET # GET a*->f", false),
+        ("+@all ~a*", "DCALL DO SORT a GET *", false), ("+@all ~a*", "SORT a STORE b", false),
+        ("+@all ~a*", "SORT a STORE a STORE b", false), ("+@all ~a ~get", "SORT a STORE get GET *", false),
+        ("+@all ~a", "SORT a BY store STORE b", false), ("+@all %R~*", "SORT a BY * GET *", true),
+        ("+@all %R~*", "SORT a STORE b", false), ("+sort ~a (+get ~*)", "SORT a GET *", false),
+        ("+@all ~a*", "SINTERCARD 2 a b", false), ("+@all ~a*", "SINTERCARD 1 a LIMIT 1", true),
+        ("+@all %R~h", "HGETEX h EX 0 FIELDS 1 f", false),
         ("+get ~a (+set ~b)", "GET b", false),
         ("~* +dcall +get", "DCALL DO GET k", true), ("~* +dcall +get", "DCALL DO DEL k", false),
         ("~* +get", "DCALL DO GET k", false), ("~* +@read", "DCALL R 1 DO GET k", true),

@@ -78,3 +78,11 @@ struct RandomPicks: Sendable {
         }
     }
 }
+
+extension EvaluationInput {
+    /// The seed of this command's random picks.
+    var seed: UInt64 {
+        var random = makeRandom()
+        return random.next()
+    }
+}

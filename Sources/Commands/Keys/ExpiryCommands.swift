@@ -81,50 +81,12 @@ enum ExpiryCommands {
             run: .key(persist)),
     ]
 
-    /// The options `NX`, `XX`, `GT` and `LT`.
-    private struct Condition: OptionSet {
-        let rawValue: UInt8
-
-        static let ifNone = Condition(rawValue: 1)
-        static let ifSome = Condition(rawValue: 2)
-        static let ifLater = Condition(rawValue: 4)
-        static let ifEarlier = Condition(rawValue: 8)
-    }
-
-    private static func parseCondition(
-        _ arguments: ArgumentList
-    ) throws(CommandFailure) -> Condition {
-        var condition: Condition = []
-        for index in 3..<max(3, arguments.argumentCount) {
-            switch arguments.keyword(index) {
-            case .nx: condition.insert(.ifNone)
-            case .xx: condition.insert(.ifSome)
-            case .gt: condition.insert(.ifLater)
-            case .lt: condition.insert(.ifEarlier)
-            default:
-                let option = String(decoding: arguments.argument(index), as: UTF8.self)
-                throw CommandFailure("ERR Unsupported option \(option)")
-            }
-        }
-        if condition.contains(.ifNone), condition != .ifNone {
-            throw CommandFailure(
-                """
-                ERR NX and XX, GT or LT options at the same time are not compatible
-                """)
-        }
-        if condition.isSuperset(of: [.ifLater, .ifEarlier]) {
-            throw CommandFailure(
-                "ERR GT and LT options at the same time are not compatible")
-        }
-        return condition
-    }
-
     private static func expire(
         _ unit: Expiry.Unit, isAbsolute: Bool
     ) -> CommandImplementation.KeyParser {
         let name = (unit == .seconds ? "" : "p") + (isAbsolute ? "expireat" : "expire")
         return { arguments throws(CommandFailure) in
-            let condition = try parseCondition(arguments)
+            let condition = try ExpiryCondition(arguments, 3..<arguments.argumentCount)
             let expiry = Expiry(arguments.integer(2), unit, isAbsolute: isAbsolute)
             return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
                 expire(atMs: try expiry.timeMs(nowMs: input.nowMs, command: name), condition, input)
@@ -133,17 +95,11 @@ enum ExpiryCommands {
     }
 
     private static func expire(
-        atMs whenMs: Int64, _ condition: Condition, _ input: EvaluationInput
+        atMs whenMs: Int64, _ condition: ExpiryCondition, _ input: EvaluationInput
     ) -> Outcome {
-        guard input.exists else { return Outcome(.integer(0)) }
-        let old = input.expiryMs.map { Int64(clamping: $0) }
-        let isRefused =
-            condition.contains(.ifNone) && old != nil
-            || condition.contains(.ifSome) && old == nil
-            // A key without a TTL counts as expiring later than any other.
-            || condition.contains(.ifLater) && whenMs <= old ?? .max
-            || condition.contains(.ifEarlier) && old.map { whenMs >= $0 } ?? false
-        if isRefused { return Outcome(.integer(0)) }
+        guard input.exists, condition.allows(whenMs, replacing: input.expiryMs) else {
+            return Outcome(.integer(0))
+        }
         guard whenMs > Int64(clamping: input.nowMs) else { return Outcome(.integer(1), .delete) }
         return Outcome(.integer(1), .setDeadline(.set(UInt64(whenMs))))
     }

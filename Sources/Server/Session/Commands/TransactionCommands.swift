@@ -89,7 +89,7 @@ struct TransactionCommands: CommandHandler {
         if case .key(let request) = invocation {
             slot = Position(of: request.key).slot
             consistency = request.consistency
-        } else {
+        } else if !CommandUse.readsUnnamedKeys(ArgumentList(words)) {
             let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
             slot = slots.first.flatMap { first in slots.allSatisfy { $0 == first } ? first : nil }
         }

@@ -1,0 +1,251 @@
+internal import MartletObjects
+internal import MartletRESP
+
+/// Unions, intersections and differences of sets, which may be on different nodes.
+///
+/// It first asks for the sources' sizes, which also checks their types. An intersection starts from
+/// the smallest source. A source that is larger than the result so far is not read, but asked which
+/// of those members it has.
+struct SetAlgebra: MultiKeyCommand {
+    static let specs: [CommandSpec] = [
+        CommandSpec(
+            "sunion", arity: -2, group: .set, since: "1.0.0",
+            flags: [.readonly],
+            categories: [.read, .set, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 1, [.readOnly, .access])],
+            tips: ["nondeterministic_output_order"],
+            complexity: "O(N) for N members in all sets",
+            summary: "List the union of sets",
+            run: .plan { SetAlgebra(.union, listing: $0) }),
+        CommandSpec(
+            "sinter", arity: -2, group: .set, since: "1.0.0",
+            flags: [.readonly],
+            categories: [.read, .set, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 1, [.readOnly, .access])],
+            tips: ["nondeterministic_output_order"],
+            complexity: "O(N*M) for M sets, the smallest of N members",
+            summary: "List the intersection of sets",
+            run: .plan { SetAlgebra(.intersection, listing: $0) }),
+        CommandSpec(
+            "sdiff", arity: -2, group: .set, since: "1.0.0",
+            flags: [.readonly],
+            categories: [.read, .set, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 1, [.readOnly, .access])],
+            tips: ["nondeterministic_output_order"],
+            complexity: "O(N*M) for M sets, the first of N members",
+            summary: "List the members of a set that are in none of the others",
+            run: .plan { SetAlgebra(.difference, listing: $0) }),
+        CommandSpec(
+            "sunionstore", arity: -3, group: .set, since: "1.0.0",
+            flags: [.write, .denyoom],
+            categories: [.write, .set, .slow],
+            keys: [
+                KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update]),
+                KeySpec(from: 2, last: -1, step: 1, [.readOnly, .access]),
+            ],
+            complexity: "O(N) for N members in all sets",
+            summary: "Store the union of sets",
+            run: .plan { SetAlgebra(.union, storing: $0) }),
+        CommandSpec(
+            "sinterstore", arity: -3, group: .set, since: "1.0.0",
+            flags: [.write, .denyoom],
+            categories: [.write, .set, .slow],
+            keys: [
+                KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update]),
+                KeySpec(from: 2, last: -1, step: 1, [.readOnly, .access]),
+            ],
+            complexity: "O(N*M) for M sets, the smallest of N members",
+            summary: "Store the intersection of sets",
+            run: .plan { SetAlgebra(.intersection, storing: $0) }),
+        CommandSpec(
+            "sdiffstore", arity: -3, group: .set, since: "1.0.0",
+            flags: [.write, .denyoom],
+            categories: [.write, .set, .slow],
+            keys: [
+                KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update]),
+                KeySpec(from: 2, last: -1, step: 1, [.readOnly, .access]),
+            ],
+            complexity: "O(N*M) for M sets, the first of N members",
+            summary: "Store the members of a set that are in none of the others",
+            run: .plan { SetAlgebra(.difference, storing: $0) }),
+        CommandSpec(
+            "sintercard", arity: -3, group: .set, since: "7.0.0",
+            flags: [.readonly, .movableKeys],
+            categories: [.read, .set, .slow],
+            keys: [KeySpec(countAt: 1, [.readOnly, .access])],
+            complexity: "O(N*M) for M sets, the smallest of N members",
+            summary: "Count the members that sets have in common",
+            run: .plan(SetAlgebra.init(counting:))),
+    ]
+
+    private enum Operator: Sendable { case union, intersection, difference }
+
+    private enum Output: Sendable {
+        case members
+        case count(limit: Int)
+        case store([UInt8])
+    }
+
+    private enum Stage: Sendable { case sizing, combining, storing }
+
+    /// Limits of one step, which takes at least one key.
+    private static let sizesAtOnceMax = 4096
+    private static let keysAtOnceMax = 64
+    private static let membersAtOnceMax = 8192
+    /// Of a union, as `Value.storedSize` counts.
+    private static let resultSizeMax = 512 << 20
+
+    private let combining: Operator
+    private let output: Output
+    private let keys: [[UInt8]]
+    private var stage = Stage.sizing
+    private var sizes: [Int] = []
+    /// Indices of the keys that remain to be combined.
+    private var unread: ArraySlice<Int> = []
+    private var result: [[UInt8]] = []
+    private var hasBase = false
+    /// For a union: the members of `result`, and their size.
+    private var seen: Set<[UInt8]> = []
+    private var resultSize = 0
+
+    private init(_ combining: Operator, _ output: Output, keys: [[UInt8]]) {
+        self.combining = combining
+        self.output = output
+        self.keys = keys
+    }
+
+    private init(_ combining: Operator, listing arguments: any RequestArguments) {
+        self.init(combining, .members, keys: arguments.arguments(from: 1))
+    }
+
+    private init(_ combining: Operator, storing arguments: any RequestArguments) {
+        self.init(combining, .store(arguments.argument(1)), keys: arguments.arguments(from: 2))
+    }
+
+    private init(counting arguments: any RequestArguments) throws(CommandFailure) {
+        guard let count = arguments.integer(1), count > 0 else {
+            throw CommandFailure("ERR numkeys should be greater than 0")
+        }
+        guard count <= arguments.argumentCount - 2 else {
+            throw CommandFailure("ERR Number of keys can't be greater than number of args")
+        }
+        let end = 2 + Int(count)
+        var limit = Int.max
+        for index in stride(from: end, to: arguments.argumentCount, by: 2) {
+            guard arguments.keyword(index) == "limit", index + 1 < arguments.argumentCount else {
+                throw .syntax
+            }
+            guard let value = arguments.integer(index + 1), value >= 0 else {
+                throw CommandFailure("ERR LIMIT can't be negative")
+            }
+            limit = value == 0 ? .max : Int(value)
+        }
+        self.init(.intersection, .count(limit: limit), keys: (2..<end).map { arguments.argument($0) })
+    }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        switch stage {
+        case .sizing:
+            sizes += replies.map { if case .integer(let size) = $0 { Int(size) } else { 0 } }
+            if sizes.count < keys.count {
+                let batch = keys[sizes.count...].prefix(Self.sizesAtOnceMax)
+                return .each(Array(batch), Operation("SCARD"))
+            }
+            unread = readingOrder[...]
+            stage = .combining
+        case .combining: combine(replies)
+        case .storing: return .finished(.integer(Int64(result.count)))
+        }
+        guard resultSize <= Self.resultSizeMax else {
+            let sizeMax = Self.resultSizeMax
+            return .finished(.error("ERR union exceeds maximum allowed size (\(sizeMax) bytes)"))
+        }
+        let requests = nextRequests()
+        return requests.isEmpty ? finish() : .requests(requests)
+    }
+
+    /// The sources that can affect the result.
+    private var readingOrder: [Int] {
+        let present = keys.indices.filter { sizes[$0] > 0 }
+        switch combining {
+        case .union: return present
+        case .difference: return sizes[0] > 0 ? present : []
+        case .intersection:
+            return present.count < keys.count ? [] : present.sorted { sizes[$0] < sizes[$1] }
+        }
+    }
+
+    private mutating func nextRequests() -> [KeyRequest] {
+        let narrows = combining != .union
+        if narrows, hasBase, result.isEmpty { return [] }
+        let keysMax = narrows && !hasBase ? 1 : Self.keysAtOnceMax
+        var requests: [KeyRequest] = []
+        var members = 0
+        while requests.count < keysMax, members < Self.membersAtOnceMax,
+            let index = unread.popFirst()
+        {
+            let probes = narrows && hasBase && sizes[index] > result.count
+            let operation =
+                probes ? Operation("SMISMEMBER", arguments: result) : Operation("SMEMBERS")
+            requests.append(KeyRequest(key: keys[index], operation: operation))
+            members += probes ? result.count : sizes[index]
+        }
+        return requests
+    }
+
+    private mutating func combine(_ replies: [Reply]) {
+        if combining == .union {
+            for reply in replies {
+                let added = reply.items.map(\.bulkBytes).filter { seen.insert($0).inserted }
+                resultSize += Value.set(added).storedSize
+                result += added
+            }
+        } else if hasBase {
+            narrow(by: replies)
+        } else {
+            result = replies[0].items.map(\.bulkBytes)
+            hasBase = true
+        }
+    }
+
+    /// Each reply lists a source's members, or has a flag for each member of `result`.
+    private mutating func narrow(by replies: [Reply]) {
+        var isKept = [Bool](repeating: true, count: result.count)
+        var places: [[UInt8]: Int]?
+        for items in replies.map(\.items) {
+            var isPresent = [Bool](repeating: false, count: result.count)
+            if case .integer = items.first {
+                for (place, flag) in zip(result.indices, items) {
+                    isPresent[place] = flag == .integer(1)
+                }
+            } else {
+                places = places ?? Dictionary(zip(result, result.indices)) { first, _ in first }
+                for item in items {
+                    if let place = places?[item.bulkBytes] { isPresent[place] = true }
+                }
+            }
+            for place in result.indices where isPresent[place] == (combining == .difference) {
+                isKept[place] = false
+            }
+        }
+        result = result.indices.filter { isKept[$0] }.map { result[$0] }
+    }
+
+    private mutating func finish() -> MultiKeyPlan.Step {
+        switch output {
+        case .members: return .finished(.set(result.map { .bulk($0) }))
+        case .count(let limit): return .finished(.integer(Int64(min(result.count, limit))))
+        case .store(let destination):
+            stage = .storing
+            return .each([destination], .store(.set(result)))
+        }
+    }
+}
+
+extension Reply {
+    /// The elements of an array or a set.
+    fileprivate var items: [Reply] {
+        if case .set(let items) = self { return items }
+        return if case .array(let items) = self { items } else { [] }
+    }
+}
