@@ -28,7 +28,8 @@ public enum Denial: Sendable, Equatable {
     public var reply: Reply {
         if case .pattern(_, _, let isWeight) = self {
             let option = isWeight ? "BY" : "GET"
-            return .error("ERR \(option) option of SORT denied due to insufficient ACL permissions.")
+            return .error(
+                "ERR \(option) option of SORT denied due to insufficient ACL permissions.")
         }
         let action =
             switch self {

@@ -56,7 +56,9 @@ struct Selector: Sendable {
             if !keys.allows(name, .needed(for: key.access)) { return .key(name, index: key.index) }
         }
         if let index = use.keyPatternIndex(in: arguments), !keys.allowsEveryKey(.read) {
-            return .pattern(arguments.argument(index), index: index, isWeight: arguments.keyword(index - 1) == "by")
+            return .pattern(
+                arguments.argument(index), index: index,
+                isWeight: arguments.keyword(index - 1) == "by")
         }
         return nil
     }

@@ -54,7 +54,10 @@ import Testing
                         owner.denial(of: ArgumentList(foreign))
                             == .key(bytes("other"), index: index))
                 }
-                guard !spec.keys.contains(where: { $0.access.contains(.variable) || $0.search != nil }) else {
+                guard
+                    !spec.keys.contains(where: { $0.access.contains(.variable) || $0.search != nil }
+                    )
+                else {
                     continue
                 }
                 let reads = spec.keys.contains { $0.access.contains(.access) }
@@ -90,7 +93,8 @@ import Testing
         ("+@all ~a*", "SORT a BY nosort GET # STORE ab", true),
         ("+@all ~a*", "SORT a BY a*", false), ("+@all ~a*", "SORT_RO a GET # GET a*->f", false),
         ("+@all ~a*", "DCALL DO SORT a GET *", false), ("+@all ~a*", "SORT a STORE b", false),
-        ("+@all ~a*", "SORT a STORE a STORE b", false), ("+@all ~a ~get", "SORT a STORE get GET *", false),
+        ("+@all ~a*", "SORT a STORE a STORE b", false),
+        ("+@all ~a ~get", "SORT a STORE get GET *", false),
         ("+@all ~a", "SORT a BY store STORE b", false), ("+@all %R~*", "SORT a BY * GET *", true),
         ("+@all %R~*", "SORT a STORE b", false), ("+sort ~a (+get ~*)", "SORT a GET *", false),
         ("+@all ~a*", "SINTERCARD 2 a b", false), ("+@all ~a*", "SINTERCARD 1 a LIMIT 1", true),

@@ -77,7 +77,9 @@ struct HashSetDifferentialTests {
             encoder.encode(store.run(Self.bytes(words)), into: &encoded)
             let theirs = try redis.answer(encodeCommand(Self.bytes(words)), replies: 1).bytes
             let isUnordered = Self.unordered.contains(words[0])
-            let (found, wanted) = (Self.lines(encoded, isUnordered), Self.lines(theirs, isUnordered))
+            let (found, wanted) = (
+                Self.lines(encoded, isUnordered), Self.lines(theirs, isUnordered)
+            )
             try #require(found == wanted, "\(words)")
         }
     }
@@ -91,7 +93,8 @@ struct HashSetDifferentialTests {
             let add = Self.bytes(["PFADD", "k\(size)"] + elements)
             #expect(store.run(add) == (try redis.answer(add)))
             let get = Self.bytes(["GET", "k\(size)"])
-            guard case .bulk(let ours) = store.run(get), case .bulk(let theirs) = try redis.answer(get)
+            guard case .bulk(let ours) = store.run(get),
+                case .bulk(let theirs) = try redis.answer(get)
             else { throw RedisOracle.Failure(text: "no string") }
             #expect(ours == theirs, "\(size) elements")
             _ = try redis.answer(Self.bytes(["SET", "copy"]) + [ours])

@@ -68,7 +68,8 @@ import Testing
         check("EXISTS h => 0\nHSETEX h NX FIELDS 1 a 1 => 1\nTTL h => -1\nHTTL h FIELDS 1 a => -1")
     }
 
-    @Test mutating func `picks are distinct unless the count is negative, and reach every member`() {
+    @Test mutating func `picks are distinct unless the count is negative, and reach every member`()
+    {
         check("SADD s a b c d e f g h => 8")
         var seen: Set<Substring> = []
         for _ in 0..<30 {

@@ -129,7 +129,9 @@ enum FieldExpiryCommands {
         { arguments throws(CommandFailure) in
             let first = try arguments.firstField(countAt: 3, mismatch: .syntax)
             let names = arguments.arguments(from: first)
-            return KeyOperation(.read, workload: .constant, traits: isAbsolute ? [] : .readsTimeToLive) { input throws(CommandFailure) in
+            return KeyOperation(
+                .read, workload: .constant, traits: isAbsolute ? [] : .readsTimeToLive
+            ) { input throws(CommandFailure) in
                 let hash = try input.hash()
                 let replies = names.map { name -> Reply in
                     guard let field = hash?.field(named: name) else { return noField }

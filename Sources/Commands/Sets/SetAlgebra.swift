@@ -140,7 +140,8 @@ struct SetAlgebra: MultiKeyCommand {
             }
             limit = value == 0 ? .max : Int(value)
         }
-        self.init(.intersection, .count(limit: limit), keys: (2..<end).map { arguments.argument($0) })
+        self.init(
+            .intersection, .count(limit: limit), keys: (2..<end).map { arguments.argument($0) })
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {

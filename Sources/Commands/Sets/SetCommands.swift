@@ -171,7 +171,8 @@ enum SetCommands {
         return KeyOperation(.read) { input throws(CommandFailure) in
             let set = try input.set() ?? .empty
             return Outcome(
-                try scan.reply(size: set.count, page: set.scan, name: { $0 }, items: { [.bulk($0)] }))
+                try scan.reply(
+                    size: set.count, page: set.scan, name: { $0 }, items: { [.bulk($0)] }))
         }
     }
 }

@@ -110,7 +110,9 @@ public struct SetView: Sendable {
     public func contains(_ member: [UInt8]) -> Bool { table.cell(named: member) != nil }
 
     /// Changes whenever the member is added, also if it was present; nil if it is absent.
-    public func version(of member: [UInt8]) -> UInt64? { table.cell(named: member)?.contentIdentity }
+    public func version(of member: [UInt8]) -> UInt64? {
+        table.cell(named: member)?.contentIdentity
+    }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
     public func member(at index: Int) -> [UInt8] { table.cells[index].name }
