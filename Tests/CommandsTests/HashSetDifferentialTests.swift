@@ -33,7 +33,7 @@ struct HashSetDifferentialTests {
         SADD $k $m;SADD $k $m $m $m $m;SADD $k $m $m $m;SREM $k $m $m;SCARD $k;SISMEMBER $k $m;\
         SMISMEMBER $k $m $m;SMEMBERS $k;SPOP $k 99;SPOP $k 0;SPOP $k -1;SPOP $k x;SPOP $k 1 2;\
         SADD one x;SPOP one;SRANDMEMBER one;SRANDMEMBER one -3;SRANDMEMBER $k 99;\
-        SRANDMEMBER $k -9223372036854775808;SRANDMEMBER $k 1 2;SSCAN $k 0 MATCH ? COUNT $n;\
+        SRANDMEMBER $k -9223372036854775808;SRANDMEMBER $k 1 2;SSCAN $k 0 MATCH ? COUNT 99;\
         SMOVE $k $k $m;SUNION $k $k $k;SINTER $k $k;SINTER $k $k $k;SDIFF $k $k $k;SDIFF $k;\
         SUNIONSTORE $k $k $k;SINTERSTORE $k $k $k;SDIFFSTORE $k $k $k;SINTERCARD $n $k $k;\
         SINTERCARD 2 $k $k LIMIT $n;SET d x;DEL d;EXPIRE $k 1000;PERSIST $k

@@ -27,6 +27,9 @@ OPTIONS = {
     "bitfield": "GET SET INCRBY OVERFLOW WRAP SAT FAIL u8 i64 u63 i1 #0 #1",
     "bitfield_ro": "GET u8 i64 u63 i1 #0",
     "scan": "MATCH COUNT TYPE string * a*",
+    "hrandfield": "WITHVALUES", "hscan": "MATCH COUNT NOVALUES *", "sscan": "MATCH COUNT *",
+    "sintercard": "LIMIT 1 2 a b", "sort_ro": "BY GET LIMIT ASC DESC ALPHA # * *->a",
+    "sort": "BY GET LIMIT ASC DESC ALPHA STORE # * *->a a",
     "dget": "R PR TIMEOUT ONE QUORUM ALL DEFAULT",
     "dput": "W PW DW TIMEOUT ONE QUORUM ALL DEFAULT",
     "ddel": "W PW DW TIMEOUT ONE QUORUM ALL DEFAULT",
@@ -47,6 +50,10 @@ SHAPES = {
     "incrbyfloat": "kd", "incrby": "ki", "decrby": "ki", "getrange": "kii", "setex": "ktv",
     "psetex": "ktv", "expire": "kt", "pexpire": "kt", "bitfield": "kFFF", "bitcount": "kii",
     "bitfield_ro": "kR", "dget": "k", "dput": "Cv", "ddel": "C", "restore": "k0D", "lcs": "kk",
+    "hset": "kkv", "hincrby": "kki", "hincrbyfloat": "kkd", "hrandfield": "ki", "spop": "ki",
+    "srandmember": "ki", "hgetdel": "kH1k", "hpersist": "kH1k", "httl": "kH1k", "hpttl": "kH1k",
+    "hexpire": "ktH1k", "hpexpire": "ktH1k", "hexpireat": "ktH1k", "hpexpireat": "ktH1k",
+    "hexpiretime": "kH1k", "hpexpiretime": "kH1k", "hsetex": "kEtH1kv", "hgetex": "kEtH1k",
     "scan": "iMv", "command|getkeys": "Nkv", "command|getkeysandflags": "Nkv",
     "config|get": "S", "keys": "v", "cluster|getkeysinslot": "ii", "client|pause": "bM",
     "wait": "bb", "waitaof": "bbb",
@@ -159,6 +166,9 @@ class Words:
             case "t": return random.choice((b"1", b"10", b"1000000", self.integer()))
             case "o": return self.offset()
             case "B": return random.choice((b"AND", b"OR", b"XOR", b"NOT"))
+            case "H": return b"FIELDS"
+            case "1": return b"1"
+            case "E": return random.choice((b"EX", b"PX", b"EXAT", b"PXAT"))
             case "D": return random.choice(self.dumps)
             case "N": return random.choice(self.names)
             case "S": return random.choice((b"*", b"max*", b"value-max", b"[", b"save"))
