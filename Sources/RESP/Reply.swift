@@ -24,6 +24,10 @@ public enum Reply: Sendable, Equatable {
     case bigNumber(String)
     /// Text meant for people (`INFO`). In RESP2 a bulk string.
     case verbatim([UInt8])
+    /// Like `map`, but in RESP3 an array of two-element arrays: members with their scores.
+    case pairs([Reply])
+    /// A double that is already formatted.
+    case decimal(String)
 
     public static let ok = Reply.simple("OK")
 

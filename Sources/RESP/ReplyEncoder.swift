@@ -23,12 +23,24 @@ public enum RESPVersion: UInt8, Sendable, Equatable {
 ///     boolean     :0 or :1         #f or #t
 ///     big number  $size text       (text
 ///     verbatim    $size bytes      =size txt:bytes
+///     pairs       *2count items    *count, each *2 items
+///     decimal     $size text       ,text
 ///
 /// Every line ends with CR LF, and so do the bytes of a bulk string.
 public struct ReplyEncoder: Sendable {
     public var version: RESPVersion
+    private var isBetweenNodes = false
 
     public init(version: RESPVersion = .two) { self.version = version }
+
+    /// For a reply that another node passes on to a client of either version: RESP3, except where
+    /// that would lose information. A null array is `*-1`, pairs are `&count items`, and a decimal
+    /// is `.text`. `ReplyParser.betweenNodes` reads it.
+    public static var betweenNodes: ReplyEncoder {
+        var encoder = ReplyEncoder(version: .three)
+        encoder.isBetweenNodes = true
+        return encoder
+    }
 
     /// Appends `reply` to `bytes`.
     public func encode(_ reply: Reply, into bytes: inout [UInt8]) {
@@ -38,7 +50,8 @@ public struct ReplyEncoder: Sendable {
         case .integer(let value): Self.appendNumber(":", value, into: &bytes)
         case .bulk(let content): Self.appendBulk(content, into: &bytes)
         case .array(let items): encode("*", items, perEntry: 1, into: &bytes)
-        case .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber, .verbatim:
+        case .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber, .verbatim,
+            .pairs, .decimal:
             encodeRare(reply, into: &bytes)
         }
     }
@@ -47,13 +60,14 @@ public struct ReplyEncoder: Sendable {
         let isThree = version == .three
         switch reply {
         case .null: Self.appendASCII(isThree ? "_\r\n" : "$-1\r\n", into: &bytes)
-        case .nullArray: Self.appendASCII(isThree ? "_\r\n" : "*-1\r\n", into: &bytes)
+        case .nullArray:
+            Self.appendASCII(isThree && !isBetweenNodes ? "_\r\n" : "*-1\r\n", into: &bytes)
         case .map(let items):
             encode(isThree ? "%" : "*", items, perEntry: isThree ? 2 : 1, into: &bytes)
         case .set(let items): encode(isThree ? "~" : "*", items, perEntry: 1, into: &bytes)
         case .push(let items): encode(isThree ? ">" : "*", items, perEntry: 1, into: &bytes)
         case .double(let value):
-            appendScalar(",", Self.text(value), into: &bytes)
+            appendScalar(",", value.replyText, into: &bytes)
         case .boolean(let value):
             if isThree {
                 Self.appendASCII(value ? "#t\r\n" : "#f\r\n", into: &bytes)
@@ -67,6 +81,8 @@ public struct ReplyEncoder: Sendable {
             Self.appendASCII("txt:", into: &bytes)
             bytes.append(contentsOf: text)
             Self.appendASCII("\r\n", into: &bytes)
+        case .pairs(let items): encode(pairs: items, into: &bytes)
+        case .decimal(let text): appendScalar(isBetweenNodes ? "." : ",", text, into: &bytes)
         case .simple, .error, .integer, .bulk, .array:
             invariant(false, "a common reply is encoded above")
         }
@@ -77,6 +93,16 @@ public struct ReplyEncoder: Sendable {
     ) {
         Self.appendNumber(mark, Int64(items.count / perEntry), into: &bytes)
         for item in items { encode(item, into: &bytes) }
+    }
+
+    private func encode(pairs items: [Reply], into bytes: inout [UInt8]) {
+        guard version == .three else { return encode("*", items, perEntry: 1, into: &bytes) }
+        guard !isBetweenNodes else { return encode("&", items, perEntry: 2, into: &bytes) }
+        Self.appendNumber("*", Int64(items.count / 2), into: &bytes)
+        for (index, item) in items.enumerated() {
+            if index.isMultiple(of: 2) { Self.appendASCII("*2\r\n", into: &bytes) }
+            encode(item, into: &bytes)
+        }
     }
 
     /// A text that is a type of its own in RESP3 and a bulk string in RESP2.
@@ -121,15 +147,6 @@ public struct ReplyEncoder: Sendable {
 
     static func appendASCII(_ text: String, into bytes: inout [UInt8]) {
         bytes.append(contentsOf: text.utf8)
-    }
-
-    /// The shortest text that reads back as `value`, without a trailing `.0`.
-    private static func text(_ value: Double) -> String {
-        if value.isNaN { return "nan" }
-        if value.isInfinite { return value < 0 ? "-inf" : "inf" }
-        // Every whole number below 2^53 is held exactly. (`Int64(exactly:)` would need libm.)
-        if value.magnitude < 0x1p53, Double(Int64(value)) == value { return "\(Int64(value))" }
-        return "\(value)"
     }
 }
 

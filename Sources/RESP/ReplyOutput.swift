@@ -49,7 +49,7 @@ extension ReplyEncoder {
             Self.appendNumber("*", Int64(items.count), into: &output.open)
             for item in items { encode(item, into: &output) }
         case .simple, .error, .integer, .bulk, .null, .nullArray, .array, .map, .set, .push,
-            .double, .boolean, .bigNumber, .verbatim:
+            .double, .boolean, .bigNumber, .verbatim, .pairs, .decimal:
             encode(reply, into: &output.open)
         }
     }
@@ -61,7 +61,7 @@ extension Reply {
         case .bulk(let content): content.count >= ReplyOutput.sharedSizeMin
         case .array(let items): items.contains(where: \.isLarge)
         case .simple, .error, .integer, .null, .nullArray, .map, .set, .push, .double, .boolean,
-            .bigNumber, .verbatim:
+            .bigNumber, .verbatim, .pairs, .decimal:
             false
         }
     }
@@ -70,9 +70,10 @@ extension Reply {
     public var memorySize: Int {
         switch self {
         case .bulk(let content), .verbatim(let content): Self.overhead + content.count
-        case .simple(let text), .error(let text), .bigNumber(let text):
+        case .simple(let text), .error(let text), .bigNumber(let text), .decimal(let text):
             Self.overhead + text.utf8.count
-        case .array(let items), .map(let items), .set(let items), .push(let items):
+        case .array(let items), .map(let items), .set(let items), .push(let items),
+            .pairs(let items):
             items.reduce(Self.overhead) { $0 + $1.memorySize }
         case .integer, .null, .nullArray, .double, .boolean: Self.overhead
         }

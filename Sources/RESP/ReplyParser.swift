@@ -27,7 +27,7 @@ public struct ReplyParser: Sendable {
         case failed(String)
     }
 
-    private enum Aggregate { case array, map, set, push, attribute }
+    private enum Aggregate { case array, map, set, push, attribute, pairs }
 
     /// An array whose items are still coming.
     private struct Open {
@@ -54,8 +54,16 @@ public struct ReplyParser: Sendable {
     /// The bulk string whose bytes are awaited.
     private var bulk: (kind: BulkKind, size: Int)?
     private var failure: String?
+    private var isBetweenNodes = false
 
     public init(limits: ReplyLimits = ReplyLimits()) { self.limits = limits }
+
+    /// Also reads the types that only `ReplyEncoder.betweenNodes` writes.
+    public static var betweenNodes: ReplyParser {
+        var parser = ReplyParser()
+        parser.isBetweenNodes = true
+        return parser
+    }
 
     public mutating func append(_ chunk: Span<UInt8>) {
         guard failure == nil else { return }
@@ -123,6 +131,7 @@ public struct ReplyParser: Sendable {
         case .map: .map(open.items)
         case .set: .set(open.items)
         case .push: .push(open.items)
+        case .pairs: .pairs(open.items)
         case .attribute: nil
         }
     }
@@ -153,6 +162,8 @@ public struct ReplyParser: Sendable {
         case UInt8(ascii: "~"): return openAggregate(.set, line)
         case UInt8(ascii: ">"): return openAggregate(.push, line)
         case UInt8(ascii: "|"): return openAggregate(.attribute, line)
+        case UInt8(ascii: "&") where isBetweenNodes: return openAggregate(.pairs, line)
+        case UInt8(ascii: ".") where isBetweenNodes: return .value(.decimal(text(line)))
         default: return readScalar(mark, line)
         }
     }
@@ -213,7 +224,7 @@ public struct ReplyParser: Sendable {
     private mutating func openAggregate(_ aggregate: Aggregate, _ line: Range<Int>) -> Step {
         guard let count = Int64(decimal: buffer, in: line) else { return .failed("invalid count") }
         if count == -1, aggregate == .array { return .value(.nullArray) }
-        let isPairs = aggregate == .map || aggregate == .attribute
+        let isPairs = aggregate == .map || aggregate == .attribute || aggregate == .pairs
         let countMax = isPairs ? limits.itemCountMax / 2 : limits.itemCountMax
         guard 0 <= count, count <= countMax else { return .failed("invalid count") }
         guard open.count < limits.depthMax else { return .failed("replies nested too deeply") }

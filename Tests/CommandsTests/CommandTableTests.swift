@@ -32,7 +32,7 @@ import Testing
         ("CLIENT foo bar", "ERR unknown subcommand 'foo'. Try CLIENT HELP."),
         ("foo", "ERR unknown command 'foo', with args beginning with: "),
         ("foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "),
-        ("lpush a b", "ERR unknown command 'lpush', with args beginning with: 'a' 'b' "),
+        ("json.get a b", "ERR unknown command 'json.get', with args beginning with: 'a' 'b' "),
         ("dget", "ERR wrong number of arguments for 'dget' command"),
         ("dexport", "ERR wrong number of arguments for 'dexport' command"),
         ("dimport k", "ERR wrong number of arguments for 'dimport' command"),
@@ -123,18 +123,26 @@ import Testing
                 let id: CommandID = command.contains("INFO") ? .commandInfo : .commandDocs
                 let ours = CommandTable.reply(to: id, words(command))
                 let theirs = try redis.answer(words(command))
-                #expect(Self.comparable(ours) == Self.comparable(theirs), "\(command)")
+                // The descriptions of the commands on collections are in our own words.
+                let prose = spec.needsCollections ? ["summary", "complexity", "replaced_by"] : []
+                #expect(
+                    Self.comparable(ours, prose) == Self.comparable(theirs, prose), "\(command)")
             }
         }
     }
 
     /// As RESP2, and without the documentation of arguments, which Martlet does not have.
-    private static func comparable(_ reply: Reply?) -> Reply {
+    /// The values of the fields in `prose` are blanked.
+    private static func comparable(_ reply: Reply?, _ prose: [String]) -> Reply {
         switch reply {
         case .array(let items), .set(let items), .map(let items):
             let cut = items.firstIndex(of: .bulk("arguments")) ?? items.count
             let history = items.firstIndex(of: .bulk("history")) ?? items.count
-            return .array(items[..<min(cut, history)].map { comparable($0) })
+            return .array(
+                (0..<min(cut, history)).map { index in
+                    let isProse = index > 0 && prose.contains { items[index - 1] == .bulk($0) }
+                    return isProse ? .null : comparable(items[index], prose)
+                })
         default: return reply ?? .null
         }
     }

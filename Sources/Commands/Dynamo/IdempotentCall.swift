@@ -8,7 +8,7 @@ internal import MartletRESP
 //     a claim      empty
 //     a receipt    version (1) = 1
 //                  XXH3-64 of the command's arguments, each behind its size (8, little endian)
-//                  the reply, in RESP3
+//                  the reply, as `ReplyEncoder.betweenNodes` writes it
 //
 // What cannot be read counts as a claim.
 
@@ -130,7 +130,7 @@ struct IdempotentCall: MultiKeyCommand {
             guard receipt.starts(with: head) else {
                 return .error("ERR the token was used for another command")
             }
-            var parser = ReplyParser()
+            var parser = ReplyParser.betweenNodes
             parser.append(Array(receipt.dropFirst(head.count)))
             if case .reply(let reply) = parser.next() { return reply.withOutcomes }
         }
@@ -152,7 +152,7 @@ struct IdempotentCall: MultiKeyCommand {
         guard case .finished(let reply) = step else { return step }
         if reply.errorLine?.outcome == .notDone { return withdraw(reply) }
         var receipt = head
-        ReplyEncoder(version: .three).encode(reply, into: &receipt)
+        ReplyEncoder.betweenNodes.encode(reply, into: &receipt)
         let arguments = [receipt, Array("PXAT".utf8), Array(expiryMs.utf8)]
         return ask([Operation("SET", arguments: arguments)], next: .ending(reply))
     }

@@ -43,7 +43,7 @@ struct CoordinationContext: Sendable {
         case .client(let number): context.effects.append(.reply(number, reply, after: hold))
         case .peer(let link, let id):
             var bytes: [UInt8] = []
-            ReplyEncoder(version: .three).encode(reply, into: &bytes)
+            ReplyEncoder.betweenNodes.encode(reply, into: &bytes)
             context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
         case .transaction(let slot, let number):
             notices.post(.partAnswered(slot: slot, number: number, reply, after: hold), &context)

@@ -21,8 +21,9 @@ public enum Response: Sendable, Hashable {
         case .double(let value): self = .double(value)
         case .boolean(let value): self = .boolean(value)
         case .bulk(let bytes), .verbatim(let bytes): self = .bytes(bytes)
-        case .simple(let text), .bigNumber(let text): self = .bytes(Array(text.utf8))
-        case .array(let items), .set(let items), .push(let items):
+        case .simple(let text), .bigNumber(let text), .decimal(let text):
+            self = .bytes(Array(text.utf8))
+        case .array(let items), .set(let items), .push(let items), .pairs(let items):
             self = .array(items.map(Response.init))
         case .map(let items): self = .map(items.map(Response.init))
         case .error(let text): self = .error(ClientError(node: text, isRead: false))

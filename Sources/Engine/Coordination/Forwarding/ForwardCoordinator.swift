@@ -416,7 +416,7 @@ struct ForwardCoordinator: Sendable {
             if let other = flight.last, other.atNs < askedNs { context.counters.hedgesWon += 1 }
         }
         forgetPending(of: flight, &context)
-        var parser = ReplyParser()
+        var parser = ReplyParser.betweenNodes
         parser.append(bytes)
         if case .reply(let reply) = parser.next() {
             shared.respond(to: origin, reply.withOutcomes, &context)
