@@ -109,7 +109,8 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            $0.group != .martlet
+            // Redis 7.0 lacks the commands from Valkey 9.
+            $0.group != .martlet && !$0.since.hasPrefix("9.")
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }
@@ -124,7 +125,8 @@ import Testing
                 let ours = CommandTable.reply(to: id, words(command))
                 let theirs = try redis.answer(words(command))
                 // The descriptions of the commands on collections are in our own words.
-                let prose = spec.needsCollections ? ["summary", "complexity", "replaced_by"] : []
+                let prose =
+                    spec.needsCollections ? ["summary", "complexity", "replaced_by", "notes"] : []
                 #expect(
                     Self.comparable(ours, prose) == Self.comparable(theirs, prose), "\(command)")
             }

@@ -16,7 +16,11 @@ enum HyperLogLogCommands {
             "pfcount", arity: -2, group: .hyperloglog, since: "2.8.9",
             flags: [.readonly],
             categories: [.read, .hyperLogLog, .slow],
-            keys: [KeySpec(from: 1, last: -1, step: 1, [.readWrite, .access])],
+            keys: [
+                KeySpec(
+                    from: 1, last: -1, step: 1, [.readWrite, .access],
+                    notes: "RW as in Redis, although the key is only read")
+            ],
             complexity: "O(N) for N keys",
             summary: "Estimate the number of distinct elements in the union of HyperLogLogs",
             run: .keyOrPlan(count) { $0.argumentCount > 2 ? SketchUnion($0, stores: false) : nil }),
