@@ -13,6 +13,10 @@ protocol MultiKeyCommand: Sendable {
     /// are completed even if the client disconnects.
     var writesBlindly: Bool { get }
 
+    /// Whether the command is at a point where stopping would lose data; false by default. It then
+    /// gets its replies even if the client disconnects. It may have only a few small steps left.
+    var outlivesClient: Bool { get }
+
     /// Whether `advance` receives error replies. By default the first error ends the command.
     var handlesErrors: Bool { get }
 
@@ -23,6 +27,7 @@ protocol MultiKeyCommand: Sendable {
 extension MultiKeyCommand {
     var runsAlone: Bool { true }
     var writesBlindly: Bool { false }
+    var outlivesClient: Bool { false }
     var handlesErrors: Bool { false }
     var wrongTypeReply: Reply? { nil }
 }
@@ -63,6 +68,9 @@ public struct MultiKeyPlan: Sendable {
     /// Whether the plan is to be completed even if the client disconnects.
     public var writesBlindly: Bool { command.writesBlindly }
 
+    /// Whether the plan must go on, with its replies, if the client disconnects now.
+    public var outlivesClient: Bool { command.outlivesClient }
+
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     /// Must not be called once the plan has finished.
     public mutating func advance(replies: [Reply]) -> Step {
@@ -70,9 +78,10 @@ public struct MultiKeyPlan: Sendable {
         if let substitute = command.wrongTypeReply, replies.contains(where: \.isError) {
             replies = replies.map { $0 == .error(CommandFailure.wrongType.text) ? substitute : $0 }
         }
-        if command.handlesErrors { return command.advance(replies) }
-        hasWritten = hasWritten || isWriting && replies.contains(where: \.reportsChange)
-        if let error = failure(among: replies) { return .finished(error) }
+        if !command.handlesErrors {
+            hasWritten = hasWritten || isWriting && replies.contains(where: \.reportsChange)
+            if let error = failure(among: replies) { return .finished(error) }
+        }
         let step = command.advance(replies)
         guard case .requests(var requests) = step else { return step }
         isWriting = requests.contains { $0.operation.kind != .read }

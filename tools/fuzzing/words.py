@@ -22,6 +22,20 @@ OPTIONS = {
     "expire": "NX XX GT LT", "pexpire": "NX XX GT LT",
     "expireat": "NX XX GT LT", "pexpireat": "NX XX GT LT",
     "copy": "REPLACE DB 0", "restore": "REPLACE ABSTTL IDLETIME FREQ",
+    "zadd": "NX XX GT LT CH INCR 1 inf", "zrandmember": "WITHSCORES", "zscan": "MATCH COUNT *",
+    "zrange": "BYSCORE BYLEX REV LIMIT WITHSCORES 0 -1 (1 - + [a",
+    "zrangestore": "BYSCORE BYLEX REV LIMIT 0 -1 (1 - + [a",
+    **dict.fromkeys(("zrangebyscore", "zrevrangebyscore"), "LIMIT WITHSCORES 0 -inf inf (1"),
+    **dict.fromkeys(
+        ("zrangebylex", "zrevrangebylex", "zlexcount", "zremrangebylex"), "LIMIT 0 - + [a (x"),
+    **dict.fromkeys(
+        ("zunion", "zinter", "zdiff", "zunionstore", "zinterstore", "zdiffstore", "zintercard"),
+        "1 2 a b WEIGHTS AGGREGATE MIN WITHSCORES LIMIT"),
+    "zmpop": "1 a MIN MAX COUNT", "lmpop": "1 a LEFT RIGHT COUNT", "lmove": "LEFT RIGHT",
+    "lpos": "RANK COUNT MAXLEN x", "linsert": "BEFORE AFTER x",
+    **dict.fromkeys(
+        ("georadius", "georadius_ro", "georadiusbymember", "georadiusbymember_ro", "geosearch",
+         "geosearchstore"), "WITHDIST WITHHASH WITHCOORD ASC DESC COUNT ANY STORE STOREDIST"),
     "lcs": "LEN IDX MINMATCHLEN WITHMATCHLEN",
     "bitcount": "BIT BYTE", "bitpos": "BIT BYTE",
     "bitfield": "GET SET INCRBY OVERFLOW WRAP SAT FAIL u8 i64 u63 i1 #0 #1",
@@ -50,6 +64,10 @@ SHAPES = {
     "scan": "iMv", "command|getkeys": "Nkv", "command|getkeysandflags": "Nkv",
     "config|get": "S", "keys": "v", "cluster|getkeysinslot": "ii", "client|pause": "bM",
     "wait": "bb", "waitaof": "bbb",
+    "zadd": "kdk", "zincrby": "kdk", "zunionstore": "k2kk", "zinterstore": "k2kk", "lset": "kiv",
+    "lrange": "kii", "ltrim": "kii", "lrem": "kiv", "geoadd": "kggk", "geodist": "kkk",
+    "georadius": "kggdU", "georadiusbymember": "kkdU", "geosearch": "kPggXddU",
+    "geosearchstore": "kkPggXddU",
 }
 
 # Others have to wait for as long as these say.
@@ -163,6 +181,11 @@ class Words:
             case "N": return random.choice(self.names)
             case "S": return random.choice((b"*", b"max*", b"value-max", b"[", b"save"))
             case "M": return random.choice((b"MATCH", b"COUNT", b"ALL", b"WRITE"))
+            case "2": return b"2"
+            case "g": return random.choice((b"0", b"13.4", b"-85.05112878", b"85", b"180"))
+            case "U": return random.choice((b"m", b"km", b"ft", b"mi"))
+            case "P": return b"FROMLONLAT"
+            case "X": return b"BYBOX"
             case "F": return b" ".join(self.field(random.choice((b"SET", b"INCRBY", b"GET"))))
             case "R": return b" ".join(self.field(b"GET"))
         raise ValueError(letter)

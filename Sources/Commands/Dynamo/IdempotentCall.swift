@@ -74,6 +74,7 @@ struct IdempotentCall: MultiKeyCommand {
     }
 
     var runsAlone: Bool { false }
+    var outlivesClient: Bool { plan.outlivesClient }
     /// The claim must be withdrawn after an error.
     var handlesErrors: Bool { true }
 

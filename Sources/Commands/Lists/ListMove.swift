@@ -64,7 +64,13 @@ struct ListMove: MultiKeyCommand {
     }
 
     var handlesErrors: Bool { true }
-    var outlivesClient: Bool { true }
+
+    var outlivesClient: Bool {
+        switch stage {
+        case .new, .checking: false
+        case .popping, .pushing, .restoring: true
+        }
+    }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {

@@ -169,7 +169,13 @@ enum SortedSetCommands {
         let scan = try ElementScan(arguments)
         return KeyOperation(.read) { input throws(CommandFailure) in
             let set = try input.sortedSet() ?? .empty
-            let reply = try scan.reply(size: set.count, page: set.scan, name: \.member) {
+            // As in Redis, a set that fits one page comes in order.
+            let page = { (cursor: UInt64, count: Int) in
+                cursor == 0 && count >= set.count
+                    ? ElementPage(elements: set.members(in: 0..<set.count), cursor: 0)
+                    : set.scan(from: cursor, count: count)
+            }
+            let reply = try scan.reply(size: set.count, page: page, name: \.member) {
                 [.bulk($0.member), .bulk($0.score.replyText)]
             }
             return Outcome(reply)

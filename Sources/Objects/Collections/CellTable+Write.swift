@@ -14,7 +14,12 @@ extension CellTable {
         case .hash(let edits): apply(edits, event)
         case .set(let edits): apply(edits, event)
         case .sortedSet(let edits): apply(edits, event)
-        case .list(let edits): for edit in edits { apply(edit, event) }
+        case .list(let edits):
+            if edits.count > Self.singleEditsMax, let kept = remainingCells(after: edits) {
+                self = CellTable(type, typeEntries: typeEntries, cells: kept)
+            } else {
+                for edit in edits { apply(edit, event) }
+            }
         case .hyperLogLog(let bytes):
             replace(cells.indices, with: [cell(named: [], holding: bytes, event)])
         }
@@ -54,6 +59,20 @@ extension CellTable {
         }
         result += cells[next...]
         self = CellTable(type, typeEntries: typeEntries, cells: result)
+    }
+
+    /// Applies removals that go from the tail to the head in one pass; nil for other edits.
+    private func remainingCells(after edits: [ListEdit]) -> [Cell]? {
+        var kept: [Cell] = []
+        var next = 0
+        for edit in edits.reversed() {
+            guard case .remove(let range) = edit, range.lowerBound >= next,
+                range.upperBound <= cells.count
+            else { return nil }
+            kept += cells[next..<range.lowerBound]
+            next = range.upperBound
+        }
+        return kept + cells[next...]
     }
 
     private mutating func apply(_ edit: ListEdit, _ event: WriteEvent) {

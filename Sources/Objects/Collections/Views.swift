@@ -76,6 +76,11 @@ public struct ElementPage<Element: Sendable>: Sendable {
     public let elements: [Element]
     /// Where the next page starts; 0 after the last.
     public let cursor: UInt64
+
+    public init(elements: [Element], cursor: UInt64) {
+        self.elements = elements
+        self.cursor = cursor
+    }
 }
 
 /// The fields of a hash that have not expired.

@@ -58,6 +58,7 @@ extension ClientSession {
         for progress in pending.plans where progress.plan.writesBlindly {
             desk.longCommands.add(self, progress)
         }
+        orphanedPlans += pending.plans.filter { $0.plan.outlivesClient }
         pending.abandon()
         output.discard()
         desk.removeMonitor(self)

@@ -18,7 +18,9 @@ extension ClientSession {
     /// Takes the reply to one request of a multi-key command.
     private func completePart(_ sequence: UInt32, _ reply: Reply) {
         // A late reply: its client has gone, and this session may have taken its slot.
-        guard let (command, progress) = pending.plan(with: sequence) else { return }
+        guard let (command, progress) = pending.plan(with: sequence) else {
+            return completeOrphanedPart(sequence, reply)
+        }
         let bytes = pending.noteReply(reply, sequence, for: progress)
         if progress.missing == 0 {
             advance(progress, command, progress.endStage())

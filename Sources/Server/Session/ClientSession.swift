@@ -40,6 +40,8 @@ final class ClientSession {
     var schedule = SessionSchedule()
     var activity: SessionActivity
     var drain = SessionDrain()
+    /// Plans that are being finished although the client has gone.
+    var orphanedPlans: [PendingReplies.PlanProgress] = []
 
     init(
         index: Int, firstSequence: UInt32, _ stream: any ClientStream, _ seat: ClientSeat,

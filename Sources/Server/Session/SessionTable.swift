@@ -5,6 +5,8 @@ internal import MartletRESP
 struct SessionTable {
     private var sessions: [ClientSession?] = []
     private var free: [Int] = []
+    /// Closed sessions that keep their numbers, because they still get replies for orphaned plans.
+    private var lingering: [ClientSession] = []
     /// Where the sequence numbers of the next session in a place begin: after those of the last, so
     /// that a late reply finds nobody.
     private var firstSequences: [UInt32] = []
@@ -17,6 +19,8 @@ struct SessionTable {
     mutating func add(
         _ stream: any ClientStream, _ seat: ClientSeat, desk: ClientDesk
     ) -> ClientSession {
+        for session in lingering where session.orphanedPlans.isEmpty { recycle(session) }
+        lingering.removeAll { $0.orphanedPlans.isEmpty }
         let index = free.popLast() ?? sessions.count
         if index == sessions.count {
             sessions.append(nil)
@@ -33,9 +37,13 @@ struct SessionTable {
     mutating func forget(_ session: ClientSession) {
         invariant(sessions[session.index] === session, "a session left its table twice")
         sessions[session.index] = nil
+        count -= 1
+        if session.orphanedPlans.isEmpty { recycle(session) } else { lingering.append(session) }
+    }
+
+    private mutating func recycle(_ session: ClientSession) {
         firstSequences[session.index] = session.pending.nextSequence &+ 1
         free.append(session.index)
-        count -= 1
     }
 
     func complete(_ number: UInt64, _ reply: Reply) {
@@ -47,7 +55,8 @@ struct SessionTable {
     /// from here copies the table first, since that may change it.
     @inline(__always)
     func session(of number: RequestNumber) -> ClientSession? {
-        number.session < sessions.count ? sessions[number.session] : nil
+        guard number.session < sessions.count else { return nil }
+        return sessions[number.session] ?? lingering.first { $0.index == number.session }
     }
 
     /// Whether the client that asked for this is still there.

@@ -1,0 +1,67 @@
+import MartletEssentials
+import MartletRESP
+import MartletTestSupport
+import Testing
+
+@testable import MartletServer
+
+extension ProcessTests {
+    /// Sorted sets, lists and geospatial indexes through real nodes, which forward some requests.
+    @Suite struct OrderedTypeServerTests {
+        @Test(arguments: [1, 3])
+        func `replies are those of Redis in both protocols`(nodeCount: Int) throws {
+            guard let redis = try TestServer.redis() else { return }
+            let servers = try start(nodeCount)
+            for version: UInt64 in [2, 3] {
+                let ours = try servers.map { try $0.client() }
+                let theirs = try redis.client()
+                for client in ours + [theirs] { try client.run("HELLO", "\(version)") }
+                for family in OrderedTypeFamily.allCases {
+                    var commands = OrderedTypeCommands(family, random: SeededRandom(seed: version))
+                    for (index, words) in commands.script(count: 80).enumerated() {
+                        let reply = try ours[index % nodeCount].run(words)
+                        try #require(reply == theirs.run(words), "RESP\(version): \(words)")
+                    }
+                }
+            }
+            withExtendedLifetime((redis, servers)) {}
+        }
+
+        private func start(_ count: Int) throws -> [TestServer] {
+            let settings = ["--n", "2", "--partitions", "16", "--wal-sync", "1000"]
+            var servers = [try TestServer.martlet(settings)]
+            for _ in 1..<count {
+                servers.append(
+                    try TestServer.martlet(settings + ["--join", servers[0].peerAddress]))
+            }
+            for server in servers {
+                let client = try server.client()
+                try #require(
+                    try eventually {
+                        let nodes = try client.run("CLUSTER", "NODES").text ?? ""
+                        return nodes.split(separator: "\n").count == count
+                            && !nodes.contains("disconnected")
+                    })
+            }
+            return servers
+        }
+    }
+}
+
+@Suite struct OrphanedPlanTests {
+    @Test func `LMOVE pushes what it has popped although its client has gone`() async throws {
+        try await SessionHarness.run { harness in
+            let client = try harness.connect()
+            harness.send(["LMOVE from to LEFT RIGHT"], from: client)
+            try harness.answer("from", .bulk("job"))
+            try harness.answer("to", .integer(0))
+            client.session.abort()
+            harness.settle()
+            #expect(try harness.connect().session.index != client.session.index)
+            try harness.answer("from", .bulk("job"))
+            #expect(harness.requestedKeys == ["to"])
+            try harness.answer("to", .integer(1))
+            #expect(try harness.connect().session.index == client.session.index)
+        }
+    }
+}
