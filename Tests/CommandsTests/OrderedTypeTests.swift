@@ -17,11 +17,11 @@ import Testing
     func `every reply has the bytes of Redis' reply`(version: RESPVersion) throws {
         let redis = try RedisOracle()
         _ = try redis.answer(encodeCommand(bytes(["HELLO", "\(version.rawValue)"])), replies: 1)
+        var store = ModelStore(nowMs: 1)
         for family in OrderedTypeFamily.allCases {
             var commands = OrderedTypeCommands(
                 family, random: SeededRandom(seed: UInt64(version.rawValue)))
             for _ in 0..<Self.rounds {
-                var store = ModelStore(nowMs: 1)
                 for words in commands.script(count: 200) {
                     let theirs = try redis.answer(encodeCommand(bytes(words)), replies: 1)
                     let reply = store.run(bytes(words))
@@ -30,7 +30,7 @@ import Testing
                     guard ours != theirs.bytes else { continue }
                     let texts = [ours, theirs.bytes].map { String(decoding: $0, as: UTF8.self) }
                     Issue.record("\(words): ours and theirs \(texts)")
-                    break
+                    return
                 }
             }
         }
@@ -62,7 +62,9 @@ import Testing
 
     @Test func `doubles are formatted as by printf`() {
         var random = SeededRandom(seed: 1)
-        let edges = [0, -0.0, 0.5, 2.5e-5, 1e-4, 1e17, 1e23, 0.9999999, 5e-324, 0x1p-18, 0.0078125]
+        let edges = [
+            0, -0.0, 0.5, 2.5e-5, 1e-4, 1e17, 1e23, 0.9999999, 0x1p-1074, 0x1p-18, 0.0078125,
+        ]
         let drawn = (0..<300).flatMap { _ in
             [Double(bitPattern: random.next()), Double.random(in: -200...200, using: &random)]
         }
