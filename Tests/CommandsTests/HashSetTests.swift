@@ -114,6 +114,8 @@ import Testing
             var replies: [Reply] = []
             for _ in 0..<stepsDone { replies = step(&move, replies) }
             _ = move.advance(replies: replies)
+            let isFinishedWithoutClient = move.outlivesClient
+            #expect(isFinishedWithoutClient)
             guard case .finished(let reply) = move.advance(replies: [refusal]) else {
                 throw CommandFailure("ERR the plan goes on")
             }

@@ -52,6 +52,14 @@ struct SetMove: MultiKeyCommand {
         member = arguments.argument(3)
     }
 
+    /// A client that disconnects must not leave the member in both sets.
+    var outlivesClient: Bool {
+        switch stage {
+        case .new, .reading, .checkingType: false
+        case .adding, .removing: true
+        }
+    }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {
         case .new:
