@@ -76,6 +76,11 @@ public struct ElementPage<Element: Sendable>: Sendable {
     public let elements: [Element]
     /// Where the next page starts; 0 after the last.
     public let cursor: UInt64
+
+    public init(elements: [Element], cursor: UInt64) {
+        self.elements = elements
+        self.cursor = cursor
+    }
 }
 
 /// The fields of a hash that have not expired.
@@ -114,6 +119,11 @@ public struct SetView: Sendable {
     public var count: Int { table.cells.count }
 
     public func contains(_ member: [UInt8]) -> Bool { table.cell(named: member) != nil }
+
+    /// Changes whenever the member is added, also if it was present; nil if it is absent.
+    public func version(of member: [UInt8]) -> UInt64? {
+        table.cell(named: member)?.contentIdentity
+    }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
     public func member(at index: Int) -> [UInt8] { table.cells[index].name }
