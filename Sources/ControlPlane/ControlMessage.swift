@@ -157,9 +157,6 @@ public enum ControlMessage: Sendable, Equatable {
     /// Whether an encoded message is one of the log: there are many, and traces leave them out.
     public static func isConsensus(_ bytes: [UInt8]) -> Bool { bytes.first == consensusKind }
 
-    /// The same of what clocks say.
-    public static func isClock(_ bytes: [UInt8]) -> Bool { bytes.first == clockKind }
-
     public init(decoding bytes: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(bytes)
         switch try reader.readByte() {

@@ -53,8 +53,6 @@ public struct ConsensusStatus: Sendable, Equatable {
     public var votersHeard: Int
     public var commitIndex: UInt64
     public var lastIndex: UInt64
-    /// Where the snapshot ends and the log begins.
-    public var snapshotIndex: UInt64
     /// What the log takes without its snapshot.
     public var logBytes: Int
     /// Elections that this node has started since its start.
@@ -81,7 +79,7 @@ extension ControlPlane {
             term: raft.term, leader: raft.leader, isLeader: authority != nil,
             voters: raft.electorate.voters, learners: raft.electorate.learners,
             votersHeard: raft.votersHeard(now: now), commitIndex: raft.commitIndex,
-            lastIndex: raft.last.index, snapshotIndex: raft.snapshot.position.index,
+            lastIndex: raft.last.index,
             logBytes: raft.logSize, elections: raft.electionCount, isSure: raft.isSure)
     }
 

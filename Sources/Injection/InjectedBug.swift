@@ -2,270 +2,268 @@
 ///
 /// The case names are the arguments of `martlet-sim --bug`.
 public enum InjectedBug: CaseIterable, Sendable {
-    /// A node goes on under its actor though it may have forgotten some of its dots.
+    /// A node reuses an actor whose dots it may have forgotten.
     case skipsTrustHorizon
-    /// A write takes the dot of the write before it.
+    /// A write reuses the previous write's dot.
     case reusesDot
-    /// Merging keeps the latest value, by the clock, and drops all others.
+    /// A merge keeps only the value with the latest timestamp.
     case lastWriterWins
-    /// A replica takes what is sent to it instead of merging it with what it has.
+    /// A replica overwrites its object instead of merging.
     case overwritesInsteadOfMerging
-    /// Replicas, and the coordinator itself, acknowledge what no fsync has covered.
+    /// Replicas and the coordinator acknowledge before the fsync.
     case answersBeforeSync
-    /// One replica less than w is enough.
+    /// A write succeeds with w - 1 replicas.
     case answersBeforeQuorum
     /// A fallback counts for pw.
     case countsFallbacksForPw
-    /// A hint goes when it is sent, not when its target has it.
+    /// A hint is deleted when it is sent, not when it is acknowledged.
     case dropsHintsEarly
-    /// A hint that has changed since it was sent goes with what was sent.
+    /// Delivery deletes a hint that has changed since it was sent.
     case dropsChangedHints
-    /// A node that starts does not look for hints that it has kept.
+    /// A node ignores its stored hints at startup.
     case forgetsHintsAtStart
-    /// A replica that refuses a write counts as one that has stored it.
+    /// A refused write counts as an acknowledgement.
     case countsRefusals
-    /// One replica less than r, and than pr, is enough.
+    /// A read succeeds with r - 1 replicas and pr - 1 primaries.
     case readsBelowQuorum
-    /// A deletion forgets what the key had seen.
+    /// A tombstone loses the key's causal context.
     case tombstoneDropsContext
-    /// DPUT replaces nothing, whatever its context covers.
+    /// DPUT supersedes nothing, whatever its context.
     case putIgnoresContext
-    /// DPUT replaces all that the coordinator knows, whatever its context covers.
+    /// DPUT supersedes everything that the coordinator has, whatever its context.
     case putCoversUnseen
-    /// At a deadline values go with their dots, so that nothing can bring them back.
+    /// Expiry drops entries with their dots, so nothing can restore them.
     case expiryDropsEntries
-    /// What a read has found to be stale is left so.
+    /// Read repair is skipped.
     case skipsReadRepair
-    /// A quorum read answers before what it shows is held by a quorum.
+    /// A quorum read replies before a quorum holds its result.
     case repairsAfterAnswer
-    /// A record that cannot be read is taken for one that was never written.
+    /// A corrupt record is treated as absent.
     case takesCorruptForAbsent
-    /// A command that may have run already, and may not run twice, is sent to the next replica.
+    /// A non-idempotent command that may have run is forwarded to the next replica.
     case forwardsTwice
-    /// Each command is handed over as it comes, whatever its connection's others on its key do.
+    /// Forwarding ignores a connection's order of commands on a key.
     case forwardsOutOfOrder
-    /// A command that was handed over is begun however late.
+    /// A forwarded command starts after its timeout.
     case beginsLate
-    /// A command that comes twice is carried out twice.
+    /// A duplicated forwarded command runs twice.
     case takesTwice
-    /// A replica takes requests of a coordinator that is behind it, or ahead of it.
+    /// A replica accepts requests from outside its epoch fence.
     case ignoresEpochFence
-    /// A fallback that coordinates goes on under the actor that it finds in hints.
+    /// A coordinating fallback reuses the actor that it finds in hints.
     case standInGoesOn
     /// A fallback that coordinates counts its own hint before it is written.
     case standInCountsEarly
-    /// After an orderly stop a node goes on under its actors, though its disk may have been put
-    /// back.
+    /// A node reuses its actors after a clean stop, although its disk may have been restored.
     case continuesLife
-    /// What a keyspace says of w is passed over.
+    /// A keyspace's w is ignored.
     case ignoresKeyspaceW
-    /// Writes, or reads, pass over how many primaries they were asked to reach.
+    /// Writes ignore pw, or reads ignore pr.
     case ignoresPw
     case ignoresPr
-    /// GET looks at its coordinator's own copy only.
+    /// GET reads only the coordinator's copy.
     case getAsksNobody
-    /// DEL and GETDEL do.
+    /// DEL and GETDEL read only the coordinator's copy.
     case deleteAsksNobody
-    /// SET with NX, XX, GET or KEEPTTL, SETNX and GETSET do.
+    /// SET with NX, XX, GET or KEEPTTL, SETNX and GETSET read only the coordinator's copy.
     case conditionAsksNobody
-    /// EXPIRE, PERSIST and GETEX do.
+    /// EXPIRE, PERSIST and GETEX read only the coordinator's copy.
     case deadlineAsksNobody
-    /// APPEND, SETRANGE and the commands on bits do.
+    /// APPEND, SETRANGE and the bit commands read only the coordinator's copy.
     case changeAsksNobody
-    /// A read's reply shows what a power failure may yet take away.
+    /// A read returns data that is not durable yet.
     case repliesBeforeSync
-    /// So does a replica's answer to the coordinator of a read.
+    /// A replica answers a read with data that is not durable yet.
     case checksBeforeSync
-    /// A chunk of hints is confirmed before it is written.
+    /// A chunk of hints is acknowledged before it is written.
     case handsOverBeforeStoring
-    /// A fallback says that it keeps a hint before it does.
+    /// A fallback acknowledges a hint before it is written.
     case hintsBeforeStoring
-    /// A read shows what came while it asked, and is on no other replica yet.
+    /// A read returns a concurrent write that no other replica has yet.
     case readsShowUnderWay
     /// A coordinator counts its own copy before it is written.
     case countsOwnEarly
-    /// A read whose replicas are late is answered by those that were not.
+    /// A read that times out returns the responses that it has.
     case answersLateReads
-    /// A write whose time is over is acknowledged.
+    /// A write that times out is acknowledged.
     case acknowledgesAtDeadline
-    /// What a full context forgets may be an actor whose values live.
+    /// Pruning a context may drop an actor with live values.
     case prunesLiveActors
-    /// A command that needs no other replica goes before those of its connection that wait for one.
+    /// A local command overtakes commands of its connection that wait for replicas.
     case overtakesWaiting
-    /// A command that only reads goes before a write of its connection.
+    /// A read overtakes a write of its connection.
     case readsOvertakeWrites
-    /// What a flush drops stays in memory.
+    /// A flush does not empty the cache.
     case flushKeepsMemory
-    /// Nobody keeps what a replica has missed that has let a write time out.
+    /// No hint is stored for a replica that times out.
     case keepsNothingAtDeadline
-    /// Nor what one has missed that was lost after the client had its answer.
+    /// No hint is stored for a replica that fails after the client's reply.
     case keepsNothingAfterAnswer
-    /// What a receiver of hints has refused goes as what it has taken.
+    /// Hints that the target refused are deleted as if delivered.
     case dropsRefusedHints
-    /// SET leaves siblings that its coordinator knows beside its value.
+    /// SET does not supersede the siblings that its coordinator has.
     case setCoversNothing
-    /// A fallback that knows nothing of a key says that there is none.
+    /// A fallback without hints for a key reports it as absent.
     case standInGuesses
-    /// Memory is made room in by dropping what is not written yet.
+    /// The cache evicts entries that are not written yet.
     case evictsUnwritten
-    /// A node that starts may stand in under actors of its earlier lives.
+    /// A fallback reuses actors of earlier incarnations.
     case standInReusesActors
-    /// An overwrite is answered whatever its coordinator has not known of the key.
+    /// An overwrite is acknowledged without superseding values that its coordinator lacked.
     case ignoresUncovered
-    /// Commands that read remove what came after they had.
+    /// A read-modify-write supersedes values that arrived after its read.
     case coversWhatCameAfter
-    /// Of several overwrites at once each removes what would win over it, and none may be left.
+    /// Concurrent overwrites supersede each other, and may leave no value.
     case coversSuccessors
-    /// Commands build on what an overwrite before them may yet remove.
+    /// Commands build on values that an earlier overwrite may still supersede.
     case actsInContests
-    /// What an overwrite has left beside it goes, though it may be later.
+    /// An overwrite supersedes concurrent values that may be later.
     case coversAtOnce
-    /// A write's stamp may be before those of what it replaces.
+    /// A write's timestamp may precede those of the values that it supersedes.
     case ignoresSeenStamps
-    /// A node whose clock is wrong goes on coordinating, by that clock.
+    /// A node with a wrong clock keeps coordinating by that clock.
     case trustsOwnClock
-    /// A damaged record is healed from whoever answers first.
+    /// A corrupt record is repaired from the first response alone.
     case healsFromOne
-    /// And its node goes on with it under the actor that it had.
+    /// A node reuses its actor on a repaired record.
     case healsUnderOldActor
-    /// A node that was away serves by what it knows, and asks nobody.
+    /// A node that was away serves without confirming its topology.
     case servesUnconfirmed
-    /// What was cut from a context is taken for forgotten.
+    /// A pruned actor is mistaken for lost writes.
     case takesCutForForgotten
-    /// A member is looked for where the topology has it, and nowhere else.
+    /// A member is dialled only at its address in the topology.
     case looksWhereWritten
-    /// A command passes those of its client that wait for a turn on the same key.
+    /// A command overtakes postponed commands of its client on the same key.
     case overtakesInTurns
-    /// What waited for one load, and has to wait again, comes after what waits there already.
+    /// Waiters that need a second load queue behind later ones.
     case loadsChangeOrder
-    /// What a write is to be told with leaves though its batch is still on its way to the disk.
+    /// Effects are released while their batch is still being written.
     case forgetsLateBatches
-    /// A batch that is written counts as one that is past an fsync.
+    /// A written batch counts as durable.
     case takesWrittenForDurable
-    /// Of two effects that have waited for a batch the second leaves first.
+    /// Two effects that waited for a batch are released in reverse order.
     case leavesOutOfTurn
-    /// A request goes on with the replicas that it began with, though others hold its key now.
+    /// A request keeps its replica set after its key has moved.
     case keepsOldReplicas
-    /// A replica takes what was sent before its partition came to the stage that it is at.
+    /// A replica accepts requests from an earlier stage of its partition's move.
     case takesOldStage
-    /// What is merged changes no tree.
+    /// Merges do not update the Merkle tree.
     case treesMissMerges
-    /// What is merged changes its tree twice.
+    /// Merges update the Merkle tree twice.
     case treesCountTwice
-    /// What is stored while a tree becomes finer is missing in its new leaves.
+    /// A refined tree misses writes made during the refinement.
     case finerTreesMissStores
-    /// A batch brings what the trees have become by the one before it.
+    /// The tree log lags one batch behind the data.
     case treesComeLate
-    /// A node on a disk that was put back serves what others have purged since.
+    /// A restored node serves values that others have purged.
     case mergesThePast
     /// A restored node whose topology names no other member takes itself for the whole cluster.
     case trustsBeingAlone
-    /// A restored node doubts only the partitions that its old topology shares with others.
+    /// A restored node verifies only the partitions that its old topology shares with others.
     case trustsOldPlacement
     /// A replica that has not reported its purge watermark within a second is never asked again.
     case stopsAskingForCuts
-    /// A key that the lead cannot read counts as not purged.
+    /// A key that the lead replica cannot read counts as not purged.
     case takesUnreadableForKept
     /// Tombstones are deleted as soon as they are seen.
     case purgesAtOnce
-    /// While somebody may keep hints that are older.
+    /// Tombstones are purged while older hints may exist.
     case purgesBeforeHints
-    /// Where all but one replica hold them.
+    /// Tombstones are purged although one replica lacks them.
     case purgesByMajority
-    /// After a purge a node goes on with the key under an actor that it had.
+    /// A node reuses a key's actor after a purge.
     case purgeReusesActors
-    /// A purge leaves the trees as they are.
+    /// A purge does not update the trees.
     case treesOutlivePurge
     /// The purge watermark follows the clock, although timestamps run ahead of it after a flush.
     case watermarkFollowsClock
-    /// A deadline that has passed applies to increments that were made later and had not seen it.
+    /// An expiry applies to later increments that had not seen it.
     case expiresUnseenIncrements
-    /// A flush leaves the trees as they are.
+    /// A flush does not reset the trees.
     case treesOutliveFlush
-    /// Counting what is stored looks away from what is stored meanwhile.
+    /// A recount misses concurrent writes.
     case countsOverStores
-    /// A damaged record that is given back leaves its tree as it was.
+    /// Repairing a corrupt record does not invalidate its tree.
     case trustsTreesOfDamage
-    /// Going through what is stored ends at a damaged block, so that what is there is never
-    /// compared. The simulator's disk does that.
+    /// A scan of the simulated disk stops at a corrupt block, so that range is never compared.
     case stopsAtDamage
-    /// What differs is taken for the same.
+    /// Anti-entropy treats differing replicas as equal.
     case comparesNothing
-    /// Replicas are sent what they have, and not what they have missed.
+    /// Anti-entropy sends the keys that a replica has, not those that it lacks.
     case wantsNothingNew
-    /// Trees tell that a payload was dropped at its deadline.
+    /// Dropping an expired payload changes the key's digest.
     case treesTellExpiry
-    /// Who seems to know less of a key is never sent it by who seems to know more.
+    /// Anti-entropy never sends a key to the replica that is guessed to be behind.
     case trustsGuesses
-    /// While a key is on its way to other replicas, a write needs its numbers among the former.
+    /// During a move, a write needs a quorum of the old replicas only.
     case writesToFormerOnly
-    /// Whoever stands in for one that comes, or goes, counts among all replicas.
+    /// A fallback for a joining or leaving replica counts in both quorums.
     case countsStandInsForAll
-    /// A node that gets a partition says that it has all of it before it has looked.
+    /// A joining replica reports a complete partition without verifying it.
     case believesNewcomers
-    /// Who gives a partition up drops it while others may read it there.
+    /// A leaving replica drops a partition that others may still read there.
     case dropsWhileRead
-    /// It keeps what it has given up.
+    /// A replica keeps a partition that has moved away.
     case keepsWhatIsGiven
-    /// Whatever a replica holds is taken for something that differs, and is sent again.
+    /// Anti-entropy sends keys that are already equal.
     case repairsTheSame
-    /// Members that are gone leave contexts with their values.
+    /// Retiring a departed member's actor drops its live values.
     case retiresLiveActors
-    /// What is merged changes no count of keys.
+    /// Merges do not update the key count.
     case countsMissMerges
-    /// A move goes on to its next stage while requests from before the present one are under way.
+    /// A move advances while requests from an earlier stage are in flight.
     case skipsDrain
-    /// A newcomer is content to hold what one of the others does.
+    /// A joining replica verifies against only one other.
     case verifiesWithOne
-    /// Who gets a partition is sent no tombstones.
+    /// A joining replica is sent no tombstones.
     case movesNoTombstones
-    /// A write needs w among the former and the next replicas together, and not among each.
+    /// A write needs w of the union of the old and new replicas, not of each set.
     case countsOverUnion
-    /// A replica refuses whoever is behind, though nothing has changed for the partition.
+    /// A replica refuses every older epoch, even for unchanged partitions.
     case fencesByNode
-    /// Of a partition that is split, only the first part is known to have hints.
+    /// After a split, only the first part is known to have hints.
     case splitStrandsHints
-    /// The parts of a partition that is split get each other's leaves.
+    /// The parts of a split partition get each other's leaves.
     case splitMixesTrees
-    /// Tombstones are purged while a newcomer copies what they have deleted.
+    /// Tombstones are purged while the partition is being streamed.
     case purgesWhileSeeding
-    /// What a newcomer has copied in bulk is not in its tree.
+    /// Streamed records are missing from the receiver's tree.
     case seedsWithoutTree
-    /// A replica keeps keys whose keyspace has fewer replicas by now.
+    /// A replica keeps surplus keys after their keyspace's n is lowered.
     case shedsNothing
-    /// Stores change only the trees of all keys, and not those of keyspaces with more replicas.
+    /// Writes update only the trees of all keys, not the per-share trees.
     case sharesMissStores
-    /// Quorums that are lowered along with n hold at once, among replicas that are still many.
+    /// Quorums that are lowered with n apply before the replica set has shrunk.
     case lowersQuorumsEarly
 
     // MARK: Raft
 
-    /// A vote is not written down, only its term: after a restart the node votes again.
+    /// Only the term of a vote is persisted, so a restarted node votes again.
     case forgetsVote
-    /// Messages leave before what they speak of is stored.
+    /// Messages are sent before their state is persisted.
     case sendsBeforeStoring
-    /// Whoever asks first gets the vote, whatever its log lacks.
+    /// A vote is granted without comparing logs.
     case ignoresLogAge
-    /// What a learner has counts as what a voter has.
+    /// Learners count towards the commit quorum.
     case countsLearners
-    /// Entries of earlier terms are committed by counting who has them (Raft paper, figure 8).
+    /// Entries of earlier terms are committed by counting replicas (Raft paper, figure 8).
     case commitsEarlierTerms
-    /// A message that comes late, or twice, takes away the entries after its own.
+    /// A late or duplicated append truncates the entries after its own.
     case truncatesTooMuch
-    /// A follower confirms its whole log, also what the leader has not seen of it.
+    /// A follower acknowledges entries that the leader has not matched.
     case confirmsTooMuch
-    /// Other voters are in force when they are committed, not when they are written.
+    /// A voter change takes effect when committed, not when appended.
     case adoptsVotersLate
-    /// A leader changes the voters before it has committed anything: what was corrected in 2015.
+    /// A leader changes the voters before committing in its term (the bug fixed in 2015).
     case changesVotersEarly
-    /// Several voters come and go in one step.
+    /// Several voters change in one step.
     case changesVotersAtOnce
-    /// A node on a disk that was put back goes on with the votes and the log that it finds there.
+    /// A restored node trusts the votes and the log on its disk.
     case trustsRestoredLog
-    /// Such a node is content with the first answer of those that it has to ask.
+    /// A restored node verifies its log with the first response alone.
     case trustsFewAnswers
-    /// What a member that has left says in answer is answered, and so on.
+    /// Responses from a departed member are answered, endlessly.
     case answersAnswers
-    /// A leader of the past takes it for a confirmation when it is told of a later term.
+    /// A stale leader counts a response with a later term as an acknowledgement.
     case staleLeaderCommits
 }

@@ -11,7 +11,7 @@ extension DataPlane {
         dispatch(message, from: node, link: link, header)
     }
 
-    /// The same, without waiting for a newer topology.
+    /// Like `receive`, but never waits for a newer topology.
     mutating func dispatch(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {

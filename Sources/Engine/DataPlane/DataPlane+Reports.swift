@@ -18,7 +18,7 @@ extension DataPlane {
         // Nil if every waiter was cancelled.
         guard let report = store.finishLoad(token.number, outcome, &context) else { return }
         var isTypical = true
-        // Large records wait for each other, and say nothing about how long a small one takes.
+        // Large records queue behind each other, so their latency is not typical.
         if case .loaded = report.outcome { isTypical = outcome.size < context.work.bounds.workMin }
         if isTypical { coordination.noteLoad(sinceNs: report.sinceNs, context.now) }
         deliver(report)
@@ -48,7 +48,7 @@ extension DataPlane {
         }
     }
 
-    /// More batches are written, or durable.
+    /// Call when more batches are written or durable.
     mutating func settleStored() {
         coordination.noteStored(&store, &context)
         store.hints.answerStored(&context)

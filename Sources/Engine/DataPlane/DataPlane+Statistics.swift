@@ -3,34 +3,31 @@ public import MartletMembership
 package import MartletObjects
 package import MartletRecords
 
-/// What the server asks of a data plane between events, and admins to see of it.
+/// What the server reads between events.
 extension DataPlane {
     public var counters: ShardCounters { context.counters }
 
     public var vnodes: Vnodes { store.vnodes }
 
-    /// What background work of this shard goes by. The server tells it how long foreground work
-    /// took; without that it gives full speed.
+    /// The server reports foreground latencies to it; without them it allows full speed.
     public var pacer: Pacer {
         get { context.pacer }
         _modify { yield &context.pacer }
     }
 
-    /// The most actor epochs reach to: what a clean stop writes down as the next horizon's floor.
+    /// The highest actor epoch, which a clean stop stores as the next trust horizon's floor.
     public var epochReachedMs: UInt64 { store.dots.epochReachedMs }
 
     public var trustHorizonMs: UInt64 { store.dots.trustHorizonMs }
 
-    /// Actors from before are not to be continued by the next run, if this one ends in order.
+    /// After a clean stop, the next run must not reuse actors below this epoch.
     public var horizonAtStopMs: UInt64 { store.dots.horizonAtStopMs }
 
-    /// The epoch of the topology that this shard serves by.
     public var epoch: UInt64 { context.routing.epoch }
 
-    /// Whether requests are sent to the node.
     public func canReach(_ node: NodeNumber) -> Bool { context.routing.canReach(node) }
 
-    /// Whether commands may be carried out, as far as it is known how far others are.
+    /// Whether the topology epoch is confirmed, so that commands may run.
     public func isEpochConfirmed(now: Now) -> Bool {
         context.confirmation.isFresh && now.monotonicNs < coordination.confirmedUntilNs
             || context.routing.isAlone
@@ -41,16 +38,16 @@ extension DataPlane {
 
     public var parkedCount: Int { store.loads.count }
 
-    /// Of the writes under way, and of what waits for them.
+    /// Bytes of the writes in flight and of their waiters.
     public var writeBytes: Int { coordination.writeBytes }
 
-    /// Requests that wait for replicas, for the disk's sake, or for others.
+    /// Requests that wait for replicas, the disk or other requests.
     public var inFlightCount: Int { coordination.inFlightCount }
 
     /// Whether any command or transaction is being coordinated or forwarded here.
     public var isCoordinating: Bool { coordination.isBusy }
 
-    /// Requests under way that write, or may. Looks at all of them.
+    /// Requests in flight that may write. Takes linear time.
     public var writesInFlightCount: Int { coordination.writesCount }
 
     public var admission: Admission {
@@ -58,7 +55,7 @@ extension DataPlane {
         _modify { yield &coordination.admission }
     }
 
-    /// Whether a command was taken that may yet become too old to be begun.
+    /// Whether an admitted command may still time out before it starts.
     public mutating func isAwaitingBegin(atNs nowNs: UInt64) -> Bool {
         coordination.latestBeginNs > nowNs
     }
@@ -66,10 +63,10 @@ extension DataPlane {
     /// Whether this node's own clock can be trusted with coordinating.
     public var clockJudgement: ClockJudgement { coordination.clockJudgement }
 
-    /// Whether clients' writes wait for a decision about the members.
+    /// Whether client writes are paused for a membership decision.
     public var areWritesHeld: Bool { coordination.areWritesHeld }
 
-    /// How far replicas are known to be the same. Copies much: not for every pass.
+    /// The state of maintenance. Too expensive for every pass.
     public var healing: HealingStatus {
         HealingStatus(
             maintenance: maintenance, inFlight: coordination, store: store, context: context)
@@ -80,22 +77,20 @@ extension DataPlane {
         ScanSkips(scan, store.trees.whole, store.vnodes, context)
     }
 
-    /// Partitions that this node does not serve because they are unverified: see `UnverifiedPartitions`.
+    /// Partitions that are not served because they are unverified.
     public mutating func readUnverifiedCount() -> Int { context.routing.unverified.unservedCount }
 
     /// Whether stores wait for `closeBatch`.
     public var hasOpenBatch: Bool { context.batches.hasStores }
     public mutating func readHasOpenBatch() -> Bool { context.batches.hasStores }
 
-    /// When `ticked` is due for the sake of a request whose replicas may be late, or of background
-    /// work that may then go on; .max for never. To be asked at the end of a pass: requests that
-    /// are answered in time cost no timer.
+    /// When a request or background work next needs `ticked`; .max for never. Read it at the end of
+    /// a pass, so that requests answered in time cost no timer.
     public var nextWakeNs: UInt64 {
         min(coordination.wakeNs, maintenance.wakeNs)
     }
 
-    /// The same. Mutating, as the one below, so that the data plane is read where it is: for one
-    /// that only looks it would be copied, with each pass of the loop.
+    /// The `read…` accessors are mutating so that calling them does not copy the data plane.
     public mutating func readNextWakeNs() -> UInt64 { nextWakeNs }
 
     /// When `ticked` may take long, since commands on large values wait for it; .max for never.

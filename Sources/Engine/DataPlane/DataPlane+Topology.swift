@@ -39,15 +39,15 @@ extension DataPlane {
         coordination.reviewConfirmation(&context)
     }
 
-    /// This node must not serve. What is in flight is not acknowledged either.
+    /// Stops serving. Requests in flight are not acknowledged.
     mutating func suspend(_ reason: String) {
         context.confirmation.isSuspended = true
         coordination.suspend(reason)
         coordination.refuseSuspended(interrupt(context.routing.wholeChange), &context)
     }
 
-    /// Ends what the change concerns, and returns the commands that have done nothing, in each
-    /// connection's order. Forwarded commands go on: only their coordinators know their outcome.
+    /// Interrupts the affected requests and returns the commands that had no effect, in connection
+    /// order. Forwarded commands continue: only their coordinators know their outcome.
     mutating func interrupt(_ change: Routing.Change) -> [Arrival] {
         store.dots.endFallbackWrites()
         maintenance.interrupt(change, &context)

@@ -6,21 +6,19 @@ public import MartletRecords
 
 /// One shard: owns the store and the two parts above it, and dispatches events to them.
 ///
-/// The store and the `ShardContext` are passed down with each call. `Coordination` and `Maintenance`
-/// do not know each other: what one leaves for later comes back here through its `Outbox`.
+/// The store and the `ShardContext` are passed down with each call. `Coordination` and
+/// `Maintenance` do not know each other: they post notices to an `Outbox`.
 ///
-/// Ordering contract: effects are carried out in order; a `reply`, `send` or `answer` leaves when
-/// what it holds for has happened to its batch, and not before. After every pass of its loop the
-/// server calls `closeBatch`, commits the stores as one RocksDB batch, and tells `written` and
-/// later `durable`.
+/// Ordering contract: effects run in order, and none before its `Hold` is reached. After each pass
+/// the server calls `closeBatch`, commits one RocksDB batch, and reports `written`, then `durable`.
 ///
-/// Messages of a write leave once it is written, before it is durable; the fsyncs of all replicas
-/// then run side by side. A dot may therefore be known elsewhere and forgotten here by a power
-/// failure, which is why the trust horizon moves at every unclean start.
+/// A write is sent to replicas once written, before it is durable, so that their fsyncs overlap. A
+/// power failure can thus lose a dot that others know, so every unclean start moves the trust
+/// horizon.
 ///
 /// Confined to its shard's loop.
 public struct DataPlane: Sendable {
-    /// How often `ticked` is due, in ms: the grain of time-outs.
+    /// The interval of `ticked`, and so the resolution of timeouts.
     public static let tickMs = ShardContext.tickMs
 
     var context: ShardContext
@@ -35,7 +33,7 @@ public struct DataPlane: Sendable {
         coordination = Coordination(context)
     }
 
-    /// Takes note of `event` and appends what is to be done to `effects`, in order.
+    /// Handles `event` and appends its effects, in order.
     public mutating func apply(
         _ event: consuming ShardEvent, now: Now, into effects: inout [ShardEffect]
     ) {
@@ -69,7 +67,7 @@ public struct DataPlane: Sendable {
             context.routing.setReachable(node, false)
             maintenance.noteLinkClosed(to: node)
             coordination.noteLinkClosed(to: node)
-            giveUp(on: node)
+            noteLost(on: node)
         case .peerJudged(let node, let liveness): judge(node, liveness)
         case .topologyAdopted(let topology): adopt(topology)
         case .suspended(let reason): suspend(reason)
@@ -126,7 +124,6 @@ public struct DataPlane: Sendable {
         maintenance.finishTick(&store, &context)
     }
 
-    /// The shard's loop has done a pass.
     public mutating func notePass(ns: UInt64, now: Now) {
         context.pass += 1
         context.work.beginPass()
@@ -134,25 +131,24 @@ public struct DataPlane: Sendable {
         coordination.notePass(ns: ns, now: now)
     }
 
-    /// Ends a pass: returns the number of the batch that this pass's stores form, or nil without
-    /// any.
+    /// Ends a pass. Returns the number of its batch, or nil if it wrote nothing.
     ///
-    /// - Parameter add: gets what the batch has beside the `write`s of this pass.
+    /// - Parameter add: receives the batch's changes other than the `write` effects.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         if context.batches.hasStores { store.finishBatch(adding: add, &context) }
         return context.batches.close()
     }
 
-    // MARK: Peers that come and go
+    // MARK: Peer liveness
 
     private mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
         context.routing.judge(node, liveness)
-        // A process that stands still closes no connection.
-        if liveness == .dead { giveUp(on: node) }
+        // A stalled process closes no connection.
+        if liveness == .dead { noteLost(on: node) }
         if liveness == .alive { maintenance.noteReachable(node, &store, &context) }
     }
 
-    private mutating func giveUp(on node: NodeNumber) {
+    private mutating func noteLost(on node: NodeNumber) {
         coordination.noteLost(node, &store, &context)
         maintenance.noteLost(node, &store, &context)
     }

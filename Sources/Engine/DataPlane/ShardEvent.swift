@@ -9,8 +9,7 @@ public import MartletRecords
 /// What happens to a shard: see `DataPlane`.
 public enum ShardEvent: Sendable {
     case requested(Request)
-    /// A message that came with this frame header, on a link that `node` opened (requests) or
-    /// that we opened to it (answers).
+    /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     case read(ReadToken, ReadOutcome)
     case scanned(ReadToken, ScanOutcome)
@@ -26,12 +25,12 @@ public enum ShardEvent: Sendable {
     /// A reading of the node's monotonic clock, received no later than `atNs` by ours.
     case clockHeard(NodeNumber, remoteNs: UInt64, atNs: UInt64)
     case linkClosed(NodeNumber)
-    /// The failure detector has another opinion of the node.
+    /// The failure detector's verdict has changed.
     case peerJudged(NodeNumber, Liveness)
     indirect case topologyAdopted(Topology)
-    /// This node must not serve, whatever its topology says; clients are told why.
+    /// This node must not serve, whatever its topology says. Clients get the reason.
     case suspended(String)
-    /// Dots of this node up to this epoch may be forgotten: none of them is continued.
+    /// This node may have lost dots up to this epoch, and must not reuse their actors.
     case forgotten(upToMs: UInt64)
     /// This node is about to stop, and refuses forwarded commands.
     case leaving
@@ -40,29 +39,26 @@ public enum ShardEvent: Sendable {
     case peerDraining(NodeNumber)
     /// Client writes wait while an authority asks whether the cluster is empty.
     case writesHeld(Bool)
-    /// The disk holds the promise that no epoch exceeds this, in ms.
+    /// This upper bound of actor epochs, in ms, is now durable.
     case epochCeilingRaised(UInt64)
     case spaceChanged(isLow: Bool)
-    /// The size from which values had better not be stored now, since much that was written
-    /// waits for the disk; .max while nothing does.
+    /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
     case diskJudged(storingMax: Int)
-    /// This node's own wall clock is near the members' common one, or is not any more.
+    /// This node's wall clock has entered or left the allowed drift.
     case clockJudged(ClockJudgement)
-    /// An admin has set other limits.
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionWanted(ObjectKey, token: UInt64, timeoutMs: UInt64)
     /// The sweeper found an expired key whose payload is still stored.
     case expiryFound(ObjectKey)
-    /// The keys of a partition, as the disk has them. Nil: that will be read now, and
-    /// all is there that was stored so far.
+    /// A partition's key census. Nil announces a count that will include every write so far.
     indirect case counted(PartitionID, KeyCensus?)
-    /// The accounts of hints that this shard's partitions have in storage: the first event.
+    /// The stored hint accounts of this shard. The first event.
     case hintsFound([HintAccountRecord])
-    /// The trees of all partitions, as a start has found them: the next event.
+    /// The stored Merkle trees. The second event.
     case treesFound(FoundTrees)
-    /// Partitions of this shard that the start has found unverified.
+    /// Partitions found unverified at startup.
     case unverifiedFound([PartitionName])
     /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is
     /// durable.
@@ -72,9 +68,8 @@ public enum ShardEvent: Sendable {
     /// An admin has changed the periods of anti-entropy and scrubbing, or the minimum tombstone
     /// age.
     case maintenanceSettingsChanged(periodNs: UInt64, scrubNs: UInt64, purgeRestNs: UInt64)
-    /// An admin wants this to be compared now.
+    /// An admin has requested anti-entropy now.
     case compareNow(RepairChoice)
-    /// An admin has set other bounds of hints.
     case hintLimitsChanged(bytesMax: Int, ageMsMax: UInt64)
     /// Due every `tickMs`, and at `nextWakeNs`.
     case ticked

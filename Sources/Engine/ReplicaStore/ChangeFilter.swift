@@ -5,7 +5,7 @@ internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Tells which keys of a watched partition have changed, and whether old writes have arrived.
+/// Tracks which keys of a watched partition have changed, and whether old writes have arrived.
 ///
 /// Any number of keys may stay unchanged, so a watch keeps a Bloom filter of the changed ones. Each
 /// watch has its own salt, so a false positive does not repeat. Tombstone GC purges only what has
@@ -74,6 +74,7 @@ struct ChangeFilter: Sendable {
         guard let watch = watches.removeValue(forKey: partition) else { return }
         wordCount -= watch.wordCount
         if watch.includesLive { liveCount -= 1 }
+        invariant(wordCount >= 0 && liveCount >= 0, "more watches ended than began")
     }
 
     mutating func endAll() { (watches, wordCount, liveCount, comparingCount) = ([:], 0, 0, 0) }
@@ -115,6 +116,7 @@ struct ChangeFilter: Sendable {
         watches[partition]?.comparedMs = nil
         watches[partition]?.hasLateArrival = false
         comparingCount -= 1
+        invariant(comparingCount >= 0, "more comparisons ended than began")
         return !watch.hasLateArrival
     }
 

@@ -2,13 +2,13 @@ internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRecords
 
-/// What a command does to an object, once it is known what the client has seen.
+/// A command's change to an object.
 enum ObjectMutation {
-    /// Covers all that the coordinator knows (or adds to it).
+    /// Supersedes, or adds to, everything that the coordinator has.
     case plain(Mutation)
-    /// Covers what `seen` says; nil removes.
+    /// Supersedes `seen`; a nil value deletes.
     case dynamo(value: [UInt8]?, seen: Sighting)
-    /// What the object is to become, by dots that were made elsewhere. Boxed, since it is rare.
+    /// An object with foreign dots. Boxed because it is rare.
     indirect case imported(Object)
 
     /// Whether it may make the data larger; such writes are refused when the disk is nearly full.
@@ -23,7 +23,7 @@ enum ObjectMutation {
 }
 
 extension ObjectMutation {
-    /// Whether replicas are to say what it leaves beside it.
+    /// Whether replicas must report the siblings that it leaves.
     var isOverwrite: Bool {
         if case .plain(let plain) = self { plain.isOverwrite } else { false }
     }

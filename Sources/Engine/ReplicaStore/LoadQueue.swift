@@ -76,6 +76,7 @@ struct LoadQueue: Sendable {
     mutating func take(_ number: UInt64) -> (key: ObjectKey, waiters: [LoadWaiter])? {
         guard let load = loads.removeValue(forKey: number) else { return nil }
         numbers[load.key] = nil
+        invariant(!load.waiters.isEmpty, "a load has no waiter")
         forget(load.waiters)
         return (load.key, load.waiters)
     }

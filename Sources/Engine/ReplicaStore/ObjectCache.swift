@@ -7,23 +7,20 @@ internal import MartletRecords
 
 /// The decoded objects that a shard holds in memory, bounded in bytes.
 ///
-/// Every read and every write goes through it: a write reads before it writes, and a pass's stores
-/// are not in RocksDB before the pass ends. Absent keys are held too, so that a new key costs one
-/// look-up. Replacement is CLOCK (a second chance for what was used since the hand came by).
+/// Every read and write goes through it: a write reads first, and is not in RocksDB until its pass
+/// ends. Absent keys are cached too, so a new key costs one lookup. Replacement is CLOCK.
 ///
-/// Invariant: a slot that is pinned, or whose last store is not yet written, is never evicted; a
-/// read of RocksDB in between would bring back the past.
-/// Confined to its shard.
+/// Invariant: a pinned or unwritten entry is never evicted, since a read would return stale data.
 struct ObjectCache {
 
     /// An entry's cost besides its bytes: the entry, its callers' state (see `CacheHandle`), its
     /// share of the table, and two array headers.
     private static let overhead = MemoryLayout<CacheEntry>.stride + 24 + 16 + 2 * 48
-    /// How many slots one insertion looks at: bounds the pause, and amortises to eviction's pace.
+    /// Eviction candidates per insertion, which bounds the pause.
     private static let evictionStepsMax = 32
-    /// An object of so many bytes is large: thousands of small ones make room for it.
+    /// The size from which an object is listed in `large`.
     private static let largeMin = 64 << 10
-    /// How many large ones an insertion looks at, once the cache is past its bound by an eighth.
+    /// Large candidates per insertion, once the cache exceeds its bound by an eighth.
     private static let largeStepsMax = 512
     /// Slots come in pages, so that growing copies none: 1024 of them are 160 KiB.
     private static let pageBits = 10
@@ -31,23 +28,22 @@ struct ObjectCache {
 
     private var pages: [[CacheEntry]] = []
     private(set) var slotCount = 0
-    /// Open addressing over the position's low bits. An entry is a tag (upper half: more bits of
-    /// the position) and a slot's index, so that a probe which does not match touches no cached.
+    /// Open addressing on the position's low bits. An entry is a tag (more position bits) and a
+    /// slot index, so a failed probe touches no slot.
     private var table: [UInt64]
     private var mask: Int
     private var free: [UInt32] = []
     private var hand = 0
-    /// The slots of large objects, in no order. They are few, and found among a million small ones
-    /// by nobody who looks at some slots only.
+    /// Slots of large objects, unordered. The clock hand would rarely reach them among small ones.
     private var large: [UInt32] = []
     private var largeHand = 0
     private(set) var bytes = 0
     private(set) var count = 0
-    /// The slot that is looked at next for keys that are others' now; nil where there are none.
+    /// The next slot to check for keys that have moved away; nil without a sweep.
     private var sweepNext: Int?
-    /// The first slot that was due and had a request in flight: the next round begins there.
-    private var sweepHeld: Int?
-    /// Where keys have become others' since a sweep has last come to its end.
+    /// The next round of the sweep starts here.
+    private var firstPinnedSlot: Int?
+    /// Ranges that have moved away since the last complete sweep.
     private var unswept: [ClosedRange<Position>] = []
     var bytesMax: Int
 
@@ -78,10 +74,10 @@ struct ObjectCache {
         }
     }
 
-    /// Works on a cached in place. Call `resize` when the object has changed.
+    /// Accesses an entry in place. Call `resize` after changing its object.
     ///
-    /// A getter, not a `_read`: this compiler goes on reading what a coroutine has yielded after it
-    /// has ended (found by the address sanitizer). Inlined, it loads only what is asked for.
+    /// A getter, because this compiler miscompiles `_read` into a use after free. Inlined, it loads
+    /// only the requested field.
     subscript(handle: CacheHandle) -> CacheEntry {
         @inline(__always) get { self[handle.index] }
         @inline(__always) _modify { yield &self[handle.index] }
@@ -92,9 +88,7 @@ struct ObjectCache {
         _modify { yield &pages[index >> Self.pageBits][index & Self.pageMask] }
     }
 
-    /// Looks at a cached in place: the subscript would copy, and count references to, all of it.
-    ///
-    /// Mutating, for only what nobody else can change is not copied.
+    /// Accesses an entry without copying it. Only a mutating method guarantees that.
     @inline(__always)
     mutating func look<Result>(_ handle: CacheHandle, _ body: (inout CacheEntry) -> Result)
         -> Result
@@ -107,7 +101,7 @@ struct ObjectCache {
         body(&pages[index >> Self.pageBits][index & Self.pageMask])
     }
 
-    /// Takes in an object that is not held yet and returns its cached.
+    /// Inserts a key that is not cached.
     mutating func insert(_ key: ObjectKey, _ object: Object, writtenBatch: UInt64) -> CacheHandle {
         var cached = CacheEntry(key: key, object: object)
         cached.size = Int32(clamping: Self.size(of: key, object))
@@ -117,6 +111,7 @@ struct ObjectCache {
         let index: Int
         if let reused = free.popLast() {
             index = Int(reused)
+            invariant(!self[index].isOccupied, "the cache reused an occupied slot")
             self[index] = cached
         } else {
             index = slotCount
@@ -128,7 +123,7 @@ struct ObjectCache {
             pages[index >> Self.pageBits].append(cached)
             slotCount += 1
         }
-        if cached.size >= Self.largeMin { list(index) }
+        if cached.size >= Self.largeMin { addLarge(index) }
         if 2 * count > mask + 1 {
             grow()
         } else {
@@ -148,7 +143,7 @@ struct ObjectCache {
             return Int(cached.size) - before
         }
         if mustMove {
-            if self[index].largePlace < 0 { list(index) } else { unlist(index) }
+            if self[index].largePlace < 0 { addLarge(index) } else { removeLarge(index) }
         }
         // Objects that grow in place insert nothing.
         evict(writtenBatch: writtenBatch)
@@ -156,12 +151,12 @@ struct ObjectCache {
 
     mutating func removeAll() {
         for index in 0..<slotCount {
-            invariant(self[index].pins == 0, "cache emptied under a request")
+            invariant(self[index].pins == 0, "the cache was emptied with a pinned entry")
         }
         self = ObjectCache(bytesMax: bytesMax)
     }
 
-    /// Removes what is used by nobody, and for whose position and last batch `isConcerned` holds.
+    /// Removes the unpinned entries whose position and last batch satisfy `isConcerned`.
     ///
     /// - Returns: the positions of concerned objects that stay because they are pinned.
     @discardableResult
@@ -188,14 +183,14 @@ struct ObjectCache {
 
     /// These keys have moved away: the next calls of `sweep` evict them.
     mutating func beginSweep(of arcs: [ClosedRange<Position>]) {
-        (sweepNext, sweepHeld) = (0, nil)
+        (sweepNext, firstPinnedSlot) = (0, nil)
         unswept += arcs
     }
 
-    /// Whether some of these may be left at the positions.
+    /// Whether keys that have moved away may still be cached in the range.
     func isUnswept(_ arc: ClosedRange<Position>) -> Bool { unswept.contains(where: arc.overlaps) }
 
-    /// Removes the slots of keys at such positions, as far as so many steps go.
+    /// Visits up to `steps` slots and evicts keys that have moved away.
     mutating func sweep(_ steps: Int, where isGone: (Position) -> Bool) {
         // No sweep is running.
         guard let first = sweepNext else { return }
@@ -205,12 +200,16 @@ struct ObjectCache {
                 cached.isOccupied && !cached.isFallback && isGone(cached.key.position)
             }
             guard isDue else { continue }
-            if self[index].pins == 0 { remove(index) } else { sweepHeld = sweepHeld ?? index }
+            if self[index].pins == 0 {
+                remove(index)
+            } else {
+                firstPinnedSlot = firstPinnedSlot ?? index
+            }
         }
         if end < slotCount {
             sweepNext = end
         } else {
-            (sweepNext, sweepHeld) = (sweepHeld, nil)
+            (sweepNext, firstPinnedSlot) = (firstPinnedSlot, nil)
             if sweepNext == nil { unswept = [] }
         }
     }
@@ -275,13 +274,13 @@ struct ObjectCache {
         }
     }
 
-    private mutating func list(_ index: Int) {
+    private mutating func addLarge(_ index: Int) {
         self[index].largePlace = Int32(large.count)
         large.append(UInt32(index))
     }
 
-    /// The last one takes its place.
-    private mutating func unlist(_ index: Int) {
+    /// Moves the last element into the gap.
+    private mutating func removeLarge(_ index: Int) {
         let place = Int(self[index].largePlace)
         // Small entries are not listed.
         guard place >= 0 else { return }
@@ -311,9 +310,10 @@ struct ObjectCache {
             next = (next + 1) & mask
         }
         table[hole] = Self.vacant
-        unlist(index)
+        removeLarge(index)
         bytes -= Int(self[index].size)
         count -= 1
+        invariant(count >= 0 && bytes >= 0, "the cache's count or size is negative")
         self[index] = CacheEntry(
             key: ObjectKey(position: Position(rawValue: 0), bytes: []), object: Object())
         self[index].isOccupied = false
@@ -338,10 +338,10 @@ struct CacheEntry {
     /// What the partition's Merkle tree has counted for the key.
     var digest = KeyMark.none
     var size: Int32 = 0
-    /// What the partition's count of keys has for it. The object may change by several steps
-    /// before it is stored, and any of them may give it another deadline.
+    /// The lifetime in the partition's key count. The object's may change several times before it
+    /// is stored.
     var counted = Lifetime.over
-    /// In-flight requests that count on the slot staying where it is.
+    /// Requests in flight that hold the entry's handle.
     var pins: Int32 = 0
     /// The object before its first change since `retainSnapshot`.
     var snapshot: ObjectSnapshot?
@@ -355,10 +355,9 @@ struct CacheEntry {
     var isOccupied = true
     /// Made from hints, for a key of which this node is no primary. Never stored.
     var isFallback = false
-    /// When a client last asked for the value here, in seconds since 1970, rounded up;
-    /// 0 for not known.
+    /// The last client access, in seconds since 1970, rounded up; 0 if unknown.
     var usedSeconds: UInt32 = 0
-    /// Where it stands among the large ones; -1 for one that is not.
+    /// The index in `large`, or -1.
     fileprivate var largePlace: Int32 = -1
 
     init(key: ObjectKey, object: Object) {
@@ -366,14 +365,14 @@ struct CacheEntry {
         self.object = object
     }
 
-    /// The object is counted as it is now: returns what it was counted as so far, and that.
+    /// Updates `counted` and returns its old and new values.
     mutating func noteLifetime() -> (before: Lifetime, after: Lifetime) {
         let before = exchange(&counted, with: object.lifetime)
         return (before, counted)
     }
 
-    /// Forgets the object, whose record is deleted in this batch. Returns what it was, and the
-    /// latest epoch of `node` that it had.
+    /// Clears the object, whose record `batch` deletes. Returns its digest and `node`'s latest
+    /// epoch.
     mutating func purge(
         in batch: UInt64, by node: NodeNumber
     ) -> (ObjectKey, KeyMark, ownEpochMs: UInt64) {

@@ -13,7 +13,7 @@ extension ReplicaStore {
     /// Queues a waiter for a key that is not cached. Returns the number of the load, or nil if too
     /// much waits or the partition is being streamed in.
     ///
-    /// - Parameter source: whose turn at the disk it uses; nil for the node's own.
+    /// - Parameter source: whose share of disk reads it uses; nil for the node's own.
     mutating func load(
         _ key: ObjectKey, cells: CellSelection, for waiter: LoadWaiter,
         from source: RequestSource? = nil, _ context: inout ShardContext
@@ -45,7 +45,7 @@ extension ReplicaStore {
         return !isFull
     }
 
-    /// Takes in the result of a read. Returns nil if every waiter was cancelled.
+    /// Handles the result of a read. Returns nil if every waiter was cancelled.
     mutating func finishLoad(
         _ token: UInt64, _ outcome: ReadOutcome, _ context: inout ShardContext
     ) -> LoadReport? {
@@ -74,8 +74,7 @@ extension ReplicaStore {
             }
             object = decoded
             digest = Self.digest(of: object, at: key.position)
-            // Earlier releases left it behind where they ended between hearing of a flush and
-            // dropping what it covers.
+            // Earlier releases left flushed entries behind if they stopped during a flush.
             if context.routing.flushStamp > .zero {
                 object.dropEntries(upTo: context.routing.flushStamp)
             }

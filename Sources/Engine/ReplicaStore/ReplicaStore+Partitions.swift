@@ -7,7 +7,7 @@ internal import MartletRecords
 
 /// Partitions that move to or from this node: see `Transfer`.
 extension ReplicaStore {
-    /// Slots: a tenth of a millisecond, which clients do not notice. A million take 2.5 s.
+    /// Cache slots. A tick's sweep takes 0.1 ms, and a million slots take 2.5 s.
     private static let sweptPerTick = 4096
 
     /// Prepares for keys that this node gains.
@@ -16,16 +16,16 @@ extension ReplicaStore {
     ) {
         let partitions = change.taken.filter(context.isOfThisShard)
         clear(partitions.filter { !isStreamed($0) }, &context)
-        // What it has written there without a primary may lie elsewhere only; and it may stand
-        // in for what it was a primary of.
+        // This node's fallback writes may now exist only elsewhere, and it may become a fallback
+        // for keys that it was a primary of.
         if change.widens || change.narrows || !partitions.isEmpty { dots.endFallbackWrites() }
         guard change.widens || !partitions.isEmpty else { return }
         dots.beginAgain(context.now, into: &context.effects)
     }
 
-    /// Drops what may be left of partitions from an earlier time: it was not kept up to date since.
+    /// Drops stale leftovers of partitions that this node held earlier.
     ///
-    /// - Parameter isInUse: whether some of it is in memory in any case.
+    /// - Parameter isInUse: whether some of their keys are known to be cached.
     mutating func clear(
         _ partitions: [PartitionID], isInUse: Bool = false, _ context: inout ShardContext
     ) {
@@ -36,7 +36,7 @@ extension ReplicaStore {
                 arcs.contains { $0.contains(position) }
             }
         }
-        // A deletion in memory would have to be flushed before a table is put in there.
+        // A needless range deletion would force a memtable flush before SST ingestion.
         delete(partitions.filter { trees[$0, nil]?.total.count != 0 }, &context)
         forget(partitions, &context)
     }
@@ -82,27 +82,23 @@ extension ReplicaStore {
         if !change.isMove { noteOtherHolders() }
     }
 
-    /// The cluster was flushed: what this shard holds goes, in one batch.
+    /// Drops all data of this shard in one batch, after a cluster flush.
     mutating func dropFlushed(_ context: inout ShardContext) {
         let flushStamp = context.routing.flushStamp
         context.clock.pass(flushStamp)
         dropAll(&context)
-        // Past all epochs that were given out: a flush by a wrong clock does not move them.
+        // Skip all issued epochs, but do not follow a flush timestamp from a wrong clock.
         let usedMs = min(flushStamp.wallMs, max(dots.epochCeilingMs, 1) - 1)
         dots.moveHorizon(
             pastEpochMs: usedMs, hasForgotten: false, context.now, into: &context.effects)
-        context.batches.noteStore()
         let (partitioning, settings) = (context.routing.partitioning, context.settings)
-        for partition in partitioning.all where context.isOfThisShard(partition) {
-            context.effects.append(.write(RecordKey.deletion(of: partition, partitioning)))
-        }
+        delete(partitioning.all.filter(context.isOfThisShard), &context)
         let mark = FlushMark(
             shard: settings.shard, shards: settings.shards, stamp: flushStamp.rawValue)
-        context.effects.append(.write(.put(.meta, key: mark.key, value: mark.value)))
+        context.write(.put(.meta, key: mark.key, value: mark.value))
         hints.dropAll(&context)
     }
 
-    /// What a start has found.
     mutating func start(with found: FoundTrees, _ context: inout ShardContext) {
         trees.start(with: found, &context)
         mayHoldOthers = true

@@ -3,8 +3,7 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletObjects
 
-/// An object as a read shows it, and as it travels. A class, so that whatever has one stays small:
-/// few reads do.
+/// An object as a read returns it. A class, to keep its holders small: few reads have one.
 final class ObjectSnapshot: Sendable {
     let object: Object
     let fingerprint: UInt64

@@ -17,7 +17,7 @@ extension ReplicaStore {
         passWatermark(of: partition, &context)
     }
 
-    /// The partition's watermark is not the cluster's.
+    /// Call when the partition's watermark is not the cluster's.
     mutating func resetWatermark(of partition: PartitionID, _ context: inout ShardContext) {
         if trees.resetWatermark(of: partition) { context.batches.noteStore() }
     }
@@ -36,7 +36,7 @@ extension ReplicaStore {
         let cutMs = max(
             trees.whole.watermarkMs(of: partition),
             context.routing.unverified.watermarkMs(of: partition))
-        // Where clocks were set back since, what is written now may seem older.
+        // If clocks were set back, new writes may look older than the watermark.
         guard cutMs > 0, cutMs <= context.now.wallMs else { return }
         let known = withObject(handle) { $0.context }
         if delta.head.forgetEntries(untilMs: cutMs, notIn: known) {

@@ -26,7 +26,7 @@ struct ReplicaStore: Sendable {
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
-    /// Whether the start has found partitions that may have moved to other nodes.
+    /// Whether startup found partitions that may have moved to other nodes.
     var mayHoldOthers = false
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
@@ -38,7 +38,7 @@ struct ReplicaStore: Sendable {
 
     // MARK: Finding
 
-    /// The entry of the key's object; nil where it is not in memory.
+    /// Returns nil if the key is not cached.
     @inline(__always)
     mutating func find(_ key: ObjectKey, _ context: inout ShardContext) -> CacheHandle? {
         guard let handle = cache.find(key) else {
@@ -46,7 +46,7 @@ struct ReplicaStore: Sendable {
             return nil
         }
         context.counters.cacheHits += 1
-        // It may have been read, or written, when the members took a later time for the present.
+        // The entry may date from before the common clock went back.
         if context.clock.isBehind(context.now) { settleStamps(handle: handle, &context) }
         return handle
     }
@@ -120,7 +120,7 @@ struct ReplicaStore: Sendable {
             cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp)
             if cache[handle].object.entries.count > 1 { context.counters.siblingsMade += 1 }
         case .imported(let object):
-            // The event takes this node past actors of its number that have come along.
+            // The new dot moves this node past imported actors with its node number.
             dot = nextDot(handle: handle, seen: object.context, &context)
             _ = cache[handle].object.merge(object)
             cache[handle].object.note(dot)
@@ -139,7 +139,7 @@ struct ReplicaStore: Sendable {
         return (whole ?? record, dot)
     }
 
-    /// A timestamp greater than all that the object holds and all that the shard has taken in.
+    /// A timestamp later than all in the object and all that the shard has accepted.
     private mutating func nextStamp(handle: CacheHandle, _ context: inout ShardContext) -> Timestamp
     {
         var latest = cache.look(handle) { $0.object.latestStamp }
@@ -166,9 +166,9 @@ struct ReplicaStore: Sendable {
         return dots.next(after: last, seen: seen, context.now, into: &context.effects)
     }
 
-    /// Puts the object in `handle` into this pass's batch and returns its record.
+    /// Adds the object to the open batch and returns its record.
     ///
-    /// - Parameter given: the record, where it is known already.
+    /// - Parameter given: the encoded object, if known.
     @discardableResult
     private mutating func store(
         handle: CacheHandle, given: [UInt8]? = nil, _ context: inout ShardContext
@@ -255,7 +255,7 @@ struct ReplicaStore: Sendable {
         if let cut = own.last(where: { !left.contains($0) }) { dots.notePruned(ownEpochMs: cut) }
     }
 
-    // MARK: Stamps that no clock can have given
+    // MARK: Impossible timestamps
 
     /// Corrects timestamps that no clock can have issued, which an earlier release may have stored.
     /// Other nodes would refuse them; corrected, they merge and lose to any properly timed value.
@@ -300,7 +300,7 @@ struct ReplicaStore: Sendable {
             rest, isWhole ? delta.headRecord : nil, handle: handle, source == .fetched, &context)
     }
 
-    /// Merges what no flush has dropped.
+    /// Merges an object that has no flushed entries.
     private mutating func join(
         _ incoming: Object, _ record: [UInt8]?, handle: CacheHandle, _ isFetched: Bool,
         _ context: inout ShardContext
@@ -383,7 +383,7 @@ struct ReplicaStore: Sendable {
         renewActor(handle: handle, &context)
     }
 
-    /// Stores the object in `handle` once more: its record is corrupt.
+    /// Stores a cached object again because its record is corrupt.
     mutating func rewrite(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.recordsRepaired += 1
         let position = cache[handle].key.position
@@ -393,8 +393,7 @@ struct ReplicaStore: Sendable {
 
     // MARK: Tombstones
 
-    /// Deletes the tombstone in `handle`: all replicas do. What this node writes to the key later
-    /// has an actor that the key has never had.
+    /// Purges a tombstone, as all replicas do. Later local writes to the key use a new actor.
     mutating func purge(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.tombstonesPurged += 1
         let actor = remove(handle: handle, &context)
@@ -422,7 +421,7 @@ struct ReplicaStore: Sendable {
         return actor
     }
 
-    /// Takes actors of members that are gone out of the context in `handle`: all replicas do.
+    /// Removes departed members' actors from the context, as all replicas do.
     mutating func retireDeparted(handle: CacheHandle, _ context: inout ShardContext) {
         let actors = withObject(handle) {
             Self.retirableActors(in: $0, departed: context.routing.departed)
@@ -459,8 +458,8 @@ struct ReplicaStore: Sendable {
 
     // MARK: Overwrites and fallback copies
 
-    /// Puts an overwrite's value above others where that is enough, and leaves out of `rest` what
-    /// need not be removed then.
+    /// Ranks an overwrite's value above its siblings if that suffices, and removes from `rest` what
+    /// then need not be superseded.
     mutating func lift(above rest: inout Overwrite.Rest, leavesValue: Bool, handle: CacheHandle) {
         cache.look(handle) { entry in
             if leavesValue, entry.object.lift(above: rest.registers) {
@@ -497,7 +496,7 @@ struct ReplicaStore: Sendable {
         return handle
     }
 
-    // MARK: Deadlines and flushes
+    // MARK: Expiry and flushes
 
     mutating func expire(handle: CacheHandle, _ context: inout ShardContext) {
         let nowMs = context.expiredMs
@@ -517,7 +516,7 @@ struct ReplicaStore: Sendable {
         vnodes.recount(partition, context.routing.partitioning, found, nowMs: context.now.wallMs)
     }
 
-    /// Everything that this shard has stored is deleted in this pass's batch.
+    /// Resets the in-memory state when the open batch deletes all of the shard's data.
     mutating func dropAll(_ context: inout ShardContext) {
         emptyCache()
         emptyTrees()
@@ -562,7 +561,7 @@ struct ReplicaStore: Sendable {
 
     // MARK: Batches
 
-    /// Adds the Merkle trees' log and the timestamp high-water digest to the batch that is closing.
+    /// Adds the Merkle tree log and the timestamp high-water mark to the closing batch.
     mutating func finishBatch(
         adding add: (WriteBatch.Change) -> Void, _ context: inout ShardContext
     ) {

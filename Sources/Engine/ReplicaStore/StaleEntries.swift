@@ -9,19 +9,19 @@ struct StaleEntries {
         let partition: PartitionID
         /// Entries stored by a later batch are not affected.
         let batch: UInt64
-        /// The slots that there were then. The cache may grow during the walk.
+        /// The slots at the time of the loss. The cache may grow during the sweep.
         let slots: Range<Int>
-        /// How many of these are still to be looked at.
+        /// How many of them are left to visit.
         var left: Int
     }
 
     private var losses: [Loss] = []
-    /// The entry that is looked at next: the walk goes round, and each doubt sees one round of it.
+    /// The next slot. The sweep wraps around, and each loss gets one full round.
     private var next = 0
 
     var isEmpty: Bool { losses.isEmpty }
 
-    /// - Parameter batch: the last one that is written.
+    /// - Parameter batch: the last written batch.
     mutating func add(_ partition: PartitionID, upTo batch: UInt64, _ cache: ObjectCache) {
         losses.removeAll { $0.partition == partition }
         let slots = 0..<cache.slotCount

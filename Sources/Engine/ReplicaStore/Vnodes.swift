@@ -6,32 +6,28 @@ public import MartletPlacement
 private struct Vnode: Sendable {
     enum Stage: Sendable, Equatable {
         case serving
-        /// Its records are deleted in this batch, which is not written yet: what is read of them
-        /// is there no more.
+        /// This unwritten batch deletes its records, so reads return stale data.
         case dropping(batch: UInt64)
     }
 
     var stage = Stage.serving
-    /// Loads up to this token may have read what was about to be dropped.
+    /// Loads up to this token may have read dropped records.
     var staleLoads: UInt64 = 0
-    /// By how much the keys with a value have become more or fewer since the start or the last
-    /// flush. Those past their deadlines count until the sweeper comes.
+    /// The change in live keys since startup or the last flush. Expired keys count until swept.
     var keyChange = 0
-    /// How many there were before that; nil until the disk has been counted.
+    /// The count before that; nil until the disk has been counted.
     var keysBefore: Int?
-    /// Whether these are only its share of a partition that was split.
+    /// Whether the counts are an even share of a split partition's.
     var isGuessed = false
-    /// When they expire.
     var deadlines: DeadlineTally
-    /// While the disk is being counted: `keyChange` when that began, and the deadlines that have
-    /// come and gone since.
+    /// During a count: `keyChange` at its start, and the expiry changes since.
     var recount: (keyChange: Int, deadlines: DeadlineTally)?
     /// Nil unless the partition was without values at some time in this run.
     var lifetime: LifetimeBound?
 
     init(nowMs: UInt64) { deadlines = DeadlineTally(nowMs: nowMs) }
 
-    /// One whose records are deleted in this batch: nothing needs no counting.
+    /// A vnode that this batch empties, so it needs no count.
     init(droppedIn batch: UInt64, nowMs: UInt64) {
         self.init(nowMs: nowMs)
         stage = .dropping(batch: batch)
@@ -44,22 +40,19 @@ private struct Vnode: Sendable {
     }
 }
 
-/// The vnodes of a shard: what is done to each, and how many keys it has. DBSIZE and INFO tell
-/// that, with what was counted on the disk.
+/// The state and key counts of a shard's vnodes, for DBSIZE and INFO.
 public struct Vnodes: Sendable {
-    /// By partition; none before the first is needed.
+    /// By partition; allocated on first use.
     private var vnodes: [Vnode] = []
     private var areDropping = false
 
     // MARK: Stages
 
-    /// All that is stored is deleted in this batch.
     mutating func dropAll(_ partitioning: Partitioning, batch: UInt64, nowMs: UInt64) {
         vnodes = Array(repeating: Vnode(droppedIn: batch, nowMs: nowMs), count: partitioning.count)
         areDropping = true
     }
 
-    /// All that is stored of the partition is deleted in this batch.
     mutating func drop(
         _ partition: PartitionID, _ partitioning: Partitioning, batch: UInt64, nowMs: UInt64
     ) {
@@ -68,7 +61,7 @@ public struct Vnodes: Sendable {
         areDropping = true
     }
 
-    /// - Parameter lastLoad: the token of the load that was asked for last.
+    /// - Parameter lastLoad: the token of the latest load.
     mutating func noteWritten(_ batch: UInt64, lastLoad: UInt64) {
         guard areDropping else { return }
         areDropping = false
@@ -83,7 +76,7 @@ public struct Vnodes: Sendable {
         }
     }
 
-    /// Whether the load may have read what was dropped since it was asked for.
+    /// Whether the load may have read records that were dropped after it began.
     func isStale(_ load: UInt64, of partition: PartitionID) -> Bool {
         guard partition.index < vnodes.count else { return false }
         let vnode = vnodes[partition.index]
@@ -107,8 +100,7 @@ public struct Vnodes: Sendable {
 
     // MARK: Keys
 
-    /// By how much the keys of each partition have become more or fewer; empty where nothing has
-    /// changed.
+    /// The change in each partition's key count; empty if nothing has changed.
     public var changes: [Int] { vnodes.map(\.keyChange) }
 
     /// The sum of all changes.
@@ -120,13 +112,13 @@ public struct Vnodes: Sendable {
             && !vnodes[partition.index].isGuessed
     }
 
-    /// Whether keys came or went since counting began: a scan may have seen them, or not.
+    /// Whether the count has changed during a scan, which may or may not have seen that.
     public func isCountBlurred(_ partition: PartitionID) -> Bool {
         guard partition.index < vnodes.count else { return true }
         return vnodes[partition.index].recount?.keyChange != vnodes[partition.index].keyChange
     }
 
-    /// The keys of these partitions. Those that were counted since the start speak for the others.
+    /// The keys of these partitions. `KeyCount` extrapolates to those not yet counted.
     public func count(_ partitions: [PartitionID], nowMs: UInt64) -> KeyCount {
         var count = KeyCount(partitionsHeld: partitions.count)
         var leftMs = 0.0
@@ -145,7 +137,7 @@ public struct Vnodes: Sendable {
         return count
     }
 
-    /// True only if every value of the partition is past its deadline.
+    /// True only if every value of the partition has expired.
     func hasExpired(_ partition: PartitionID, nowMs: UInt64) -> Bool {
         partition.index < vnodes.count
             && vnodes[partition.index].lifetime?.isOver(nowMs: nowMs) ?? false

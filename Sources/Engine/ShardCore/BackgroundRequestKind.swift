@@ -20,7 +20,7 @@ enum BackgroundRequestKind: UInt32, Sendable {
     /// Streaming a partition.
     case seed = 0xFFFF_FFF8
 
-    /// The kind of the request that `id` names; nil where it names something else.
+    /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }
 
     func id(_ serial: UInt32) -> UInt64 { UInt64(serial) << 32 | UInt64(rawValue) }

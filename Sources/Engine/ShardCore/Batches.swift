@@ -1,16 +1,14 @@
 internal import MartletEssentials
 
-/// The batches of a shard's stores: the one that is open, and how far the others have come.
+/// The numbers of a shard's open, written and durable batches.
 ///
-/// `Pass` decides by the same numbers what may leave.
+/// `Pass` releases effects by the same numbers.
 struct Batches: Sendable {
-    /// The number that this pass's stores will have.
     private(set) var open: UInt64 = 1
     private(set) var hasStores = false
     private(set) var written: UInt64 = 0
     private(set) var durable: UInt64 = 0
 
-    /// Something is stored with this pass.
     mutating func noteStore() { hasStores = true }
 
     /// Ends a pass: returns the number of its batch, or nil without stores.
@@ -31,20 +29,19 @@ struct Batches: Sendable {
         durable = max(durable, batch)
     }
 
-    /// Whether what `hold` waits for has happened already.
     func isReached(_ hold: Hold) -> Bool { hold.batch <= (hold.isDurable ? durable : written) }
 
-    /// What is left to wait for of `hold`.
+    /// `hold`, or `.none` if it is reached.
     func left(of hold: Hold) -> Hold { isReached(hold) ? .none : hold }
 
-    /// The one with the last store so far.
+    /// The batch of the latest write.
     var last: UInt64 { hasStores ? open : open - 1 }
 
-    /// Until all that was stored so far is written.
+    /// Waits until every change so far is written.
     var holdForStores: Hold { left(of: Hold(batch: last, isDurable: false)) }
 }
 
-/// What an effect waits for before it may leave: the batch that holds the stores it tells of.
+/// The batch that an effect depends on, and must wait for.
 public struct Hold: Sendable, Equatable {
     /// The number of the batch; 0 waits for nothing.
     public var batch: UInt64

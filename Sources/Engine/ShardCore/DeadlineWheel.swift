@@ -1,18 +1,18 @@
 /// Wakes requests at their deadlines, with the grain of a tick: a timing wheel (Varghese and Lauck,
 /// 1987, scheme 6 without hashing of rounds: a deadline beyond the wheel is looked at once a turn).
 ///
-/// Most requests are settled long before; their numbers are found stale when their turn comes.
+/// Completed requests are not removed: their IDs are stale when they come due.
 struct DeadlineWheel: Sendable {
-    /// At 10 ms a tick, 5.12 s; at one, half a second.
+    /// 5.12 s at 10 ms per tick.
     private static let bucketsCount = 512
 
     private var buckets = [[UInt64]](repeating: [], count: bucketsCount)
-    /// Which buckets have numbers in them, a bit each: empty ones are passed by 64 at a time.
+    /// A bitmap of the non-empty buckets.
     private var filled = [UInt64](repeating: 0, count: bucketsCount / 64)
     private var current = 0
     private var currentNs: UInt64 = 0
     private let tickNs: UInt64
-    /// The end of the first tick with a number in it; .max without any.
+    /// The end of the first tick with an ID; .max if there is none.
     private(set) var nextNs = UInt64.max
 
     init(tickMs: UInt64) { tickNs = tickMs * 1_000_000 }
@@ -26,13 +26,12 @@ struct DeadlineWheel: Sendable {
         filled[bucket / 64] |= 1 << UInt64(bucket % 64)
     }
 
-    /// When the turn of what is scheduled for this deadline comes: after it by a tick at most, and
-    /// before it where it lies beyond the wheel.
+    /// When an ID with this deadline comes due: up to a tick late, or early if beyond the wheel.
     func turnNs(atNs deadlineNs: UInt64) -> UInt64 {
         currentNs + UInt64(steps(to: deadlineNs)) * tickNs
     }
 
-    /// All wheels turn at the same moments: each tick serves them all.
+    /// Aligns all wheels, so that one tick serves them all.
     private func beginNs(of nowNs: UInt64) -> UInt64 { nowNs - nowNs % tickNs }
 
     private func steps(to deadlineNs: UInt64) -> Int {
@@ -40,7 +39,7 @@ struct DeadlineWheel: Sendable {
         return Int(min(ticks, UInt64(Self.bucketsCount - 1)))
     }
 
-    /// Moves to `nowNs` and returns whose turn it is.
+    /// Advances to `nowNs` and returns the IDs that are due.
     mutating func advance(toNs nowNs: UInt64) -> [UInt64] {
         guard currentNs > 0 else { return [] }
         var due: [UInt64] = []

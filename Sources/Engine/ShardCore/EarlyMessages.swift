@@ -22,18 +22,17 @@ struct EarlyMessages: Sendable {
         }
     }
 
-    /// Many round trips; past that the topology may be far away, and others can do the work.
+    /// Many round trips. After that, other nodes can do the work.
     static let patienceNs: UInt64 = 500_000_000
 
-    /// In the order in which they came, hence also of their deadlines.
+    /// In order of arrival, and so of deadline.
     private var waiting: [Waiting] = []
     /// Bytes of the values that wait.
     private(set) var bytes = 0
 
     var count: Int { waiting.count }
 
-    /// Lets a message wait for a later topology; false where that cannot help it, or too much
-    /// waits.
+    /// Holds a message for a newer topology; false if that cannot help or the queue is full.
     mutating func holds(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
         _ context: inout ShardContext
@@ -43,7 +42,7 @@ struct EarlyMessages: Sendable {
         else { return false }
         switch message {
         case .forward(_, _, let arguments):
-            // Where all keys are on their way, the sender may know that this one coordinates now.
+            // During a move, the sender may already know that this node coordinates the key.
             guard
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
@@ -73,13 +72,14 @@ struct EarlyMessages: Sendable {
         let id: UInt64
     }
 
-    /// Takes those that came so long ago, in their order. A refusal that came twice is taken once:
-    /// the second would refuse what is sent again because of the first, and run as well.
+    /// Takes the messages that are due, in order. Duplicate refusals are dropped: the second would
+    /// refuse the retry that the first caused, although the retry runs.
     mutating func take(until nowNs: UInt64 = .max) -> [Waiting] {
         guard !waiting.isEmpty else { return [] }
         let due = waiting.prefix { $0.deadlineNs <= nowNs }
         waiting.removeFirst(due.count)
         for one in due { bytes -= one.message.payloadSize }
+        invariant(bytes >= 0, "the size of held messages is negative")
         var refusals: Set<Refusal> = []
         return due.filter { one in
             guard case .refused(let id, _) = one.message else { return true }
@@ -89,7 +89,6 @@ struct EarlyMessages: Sendable {
 }
 
 extension PeerMessage {
-    /// Bytes of the values that it brings along.
     fileprivate var payloadSize: Int {
         switch self {
         case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count

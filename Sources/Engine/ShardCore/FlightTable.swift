@@ -1,13 +1,12 @@
 internal import MartletEssentials
 
-/// What an answer from a peer, or a deadline, is about: part of every flight's number.
+/// The kind of request that a response or timeout belongs to: part of its ID.
 enum FlightKind: UInt64, Sendable {
     case read = 0
     case write = 1
     case forward = 2
     case handoff = 3
 
-    /// The kind of the flight that `id` names; nil for numbers that name none.
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
 }
 
@@ -15,8 +14,7 @@ enum FlightKind: UInt64, Sendable {
 protocol InFlight: Sendable {}
 
 extension InFlight {
-    /// A method, because optional chaining reaches a flight where it lies; binding it would move it
-    /// out and back.
+    /// Optional chaining on a method updates in place; binding would move the value out and back.
     mutating func update<Result>(_ body: (inout Self) -> Result) -> Result {
         body(&self)
     }
@@ -48,18 +46,19 @@ struct FlightTable<Flight: InFlight>: Sendable {
         let index: Int
         if let reused = free.popLast() {
             index = Int(reused)
+            invariant(places[index].flight == nil, "the flight table reused an occupied row")
         } else {
             index = places.count
             places.append(Row())
         }
-        // Zero is no number: messages that want no answer carry it.
+        // ID zero is reserved for messages that need no response.
         let uses = places[index].uses
         places[index].uses = uses == Self.usesMax ? 1 : uses + 1
         places[index].flight = consume flight
         return id(of: index)
     }
 
-    /// The flight, or nil when it has ended.
+    /// Nil if the request has ended.
     subscript(id: UInt64) -> Flight? {
         holds(id) ? places[Int(UInt32(truncatingIfNeeded: id))].flight : nil
     }
@@ -69,13 +68,13 @@ struct FlightTable<Flight: InFlight>: Sendable {
         return index < places.count && self.id(of: index) == id && places[index].flight != nil
     }
 
-    /// Looks at a flight in place: the subscript would copy, and count references to, all of it.
+    /// Reads a request in place, where the subscript would copy it.
     func look<Result>(_ id: UInt64, _ body: (Flight?) -> Result) -> Result {
         guard holds(id) else { return body(nil) }
         return body(places[Int(UInt32(truncatingIfNeeded: id))].flight)
     }
 
-    /// Works on a flight in place; nil, and nothing done, when it has ended.
+    /// Updates a request in place; nil if it has ended.
     mutating func update<Result>(_ id: UInt64, _ body: (inout Flight) -> Result) -> Result? {
         guard holds(id) else { return nil }
         return places[Int(UInt32(truncatingIfNeeded: id))].flight?.update(body)
@@ -90,12 +89,12 @@ struct FlightTable<Flight: InFlight>: Sendable {
         return places[index].flight.take()
     }
 
-    /// The least that `value` is for any of them; .max without any. Looks at all.
+    /// The minimum of `value`; .max if the table is empty. Takes linear time.
     func least(_ value: (Flight) -> UInt64) -> UInt64 {
         places.reduce(.max) { least, place in min(least, place.flight.map(value) ?? .max) }
     }
 
-    /// The numbers of all flights, by place.
+    /// In table order.
     var ids: [UInt64] {
         places.indices.lazy.filter { places[$0].flight != nil }.map { id(of: $0) }
     }

@@ -1,19 +1,18 @@
 /// Effects that wait for their batches, in their order.
 ///
-/// A read of something old may wait for an earlier batch than the write before it; it then waits a
-/// little longer than it must, and order is kept.
+/// An effect behind one with a later batch waits longer than necessary, which keeps the order.
 struct HeldEffects: Sendable {
     private struct Item {
         let batch: UInt64
         let sinceNs: UInt64
-        /// Nil for a reply that was given up.
+        /// Nil for a reply that timed out.
         var effect: ShardEffect?
     }
 
     private var items: [Item] = []
     private var head = 0
-    /// Replies before this item have been given up already.
-    private var patient = 0
+    /// Replies before this index have been checked for timeouts.
+    private var firstUnexpired = 0
 
     var count: Int { items.count - head }
 
@@ -21,7 +20,7 @@ struct HeldEffects: Sendable {
         items.append(Item(batch: batch, sinceNs: nowNs, effect: effect))
     }
 
-    /// Takes the first one if its batch, and that of all before it, is no later than this one.
+    /// Takes the first effect unless it waits for a later batch.
     mutating func popFirst(upTo batch: UInt64) -> ShardEffect? {
         while head < items.count, items[head].batch <= batch {
             head += 1
@@ -29,10 +28,10 @@ struct HeldEffects: Sendable {
         }
         if head == items.count {
             items.removeAll(keepingCapacity: items.count < 65_536)
-            (head, patient) = (0, 0)
+            (head, firstUnexpired) = (0, 0)
         } else if head > 1024, 2 * head > items.count {
             items.removeSubrange(0..<head)
-            (head, patient) = (0, max(0, patient - head))
+            (head, firstUnexpired) = (0, max(0, firstUnexpired - head))
         }
         return nil
     }
@@ -44,16 +43,16 @@ struct HeldEffects: Sendable {
         items.swapAt(head, head + 1)
     }
 
-    /// Gives up the replies that have waited since before `ns` and returns their numbers.
+    /// Removes the replies held since before `ns` and returns their numbers.
     mutating func giveUpReplies(since ns: UInt64) -> [UInt64] {
         var numbers: [UInt64] = []
-        patient = max(patient, head)
-        while patient < items.count, items[patient].sinceNs < ns {
-            if case .reply(let number, _, _) = items[patient].effect {
+        firstUnexpired = max(firstUnexpired, head)
+        while firstUnexpired < items.count, items[firstUnexpired].sinceNs < ns {
+            if case .reply(let number, _, _) = items[firstUnexpired].effect {
                 numbers.append(number)
-                items[patient].effect = nil
+                items[firstUnexpired].effect = nil
             }
-            patient += 1
+            firstUnexpired += 1
         }
         return numbers
     }

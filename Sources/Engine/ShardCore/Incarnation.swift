@@ -14,13 +14,11 @@ public enum Incarnation {
     /// crash loop gets far, but not ten years.
     static let aheadMsMax: UInt64 = 10 * 365 * 86_400_000
 
-    /// Whether a run can have come to this number by itself.
     public static func isPlausible(_ life: UInt64, wallMs: UInt64) -> Bool {
         life <= wallMs + aheadMsMax
     }
 
-    /// The number of a run that begins now, greater than that of every run that the directory
-    /// knows of, and than every actor epoch that these may have given out.
+    /// A new incarnation, above every earlier one and every actor epoch that the directory records.
     ///
     /// - Parameter usedMs: no epoch that the directory knows of is greater.
     public static func begin(
@@ -30,6 +28,6 @@ public enum Incarnation {
         return max(min(wallMs, latestMs), min(usedMs, latestMs)) + 1 + spreadMs
     }
 
-    /// Far enough from the end of all epochs that what follows fits in.
+    /// Leaves room below the maximum epoch.
     private static let latestMs: UInt64 = 1 << 47
 }

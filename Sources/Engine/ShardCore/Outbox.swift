@@ -17,6 +17,7 @@ struct Outbox<Notice: Sendable>: Sendable {
     mutating func take(_ context: inout ShardContext) -> Notice? {
         guard let first = queue.popFirst() else { return nil }
         context.notices.pending -= 1
+        invariant(context.notices.pending >= 0, "more notices were taken than posted")
         return first.notice
     }
 }

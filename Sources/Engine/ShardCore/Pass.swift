@@ -10,7 +10,7 @@ internal import MartletInjection
 /// `DataPlane.closeBatch` numbers the batches, and they are written in order. A batch that would
 /// stall is written off the loop, as are those after it.
 public struct Pass: Sendable {
-    /// The last batch that was closed, that storage has taken, and that is past an fsync.
+    /// The last closed, written and durable batches.
     public private(set) var closedBatch: UInt64 = 0
     public private(set) var writtenBatch: UInt64 = 0
     public private(set) var durableBatch: UInt64 = 0
@@ -21,19 +21,18 @@ public struct Pass: Sendable {
 
     public init() {}
 
-    /// How many effects wait.
     package var heldCount: Int { heldForWritten.count + heldForDurable.count }
 
-    /// Whether some of what is stored is not on the disk yet.
+    /// Whether a closed batch is not written yet.
     public var isWriting: Bool { writtenBatch < closedBatch }
 
-    /// Whether an effect with this hold may be carried out.
+    /// Whether an effect with this hold may run.
     @inlinable
     public func mayLeave(_ hold: Hold) -> Bool {
         hold.batch <= (hold.isDurable ? durableBatch : writtenBatch)
     }
 
-    /// Keeps an effect that may not leave yet.
+    /// Holds an effect that may not run yet.
     public mutating func keep(_ effect: consuming ShardEffect, _ hold: Hold, nowNs: UInt64) {
         if hold.isDurable {
             heldForDurable.append(effect, batch: hold.batch, nowNs: nowNs)
@@ -44,45 +43,42 @@ public struct Pass: Sendable {
 
     // MARK: Batches
 
-    /// This batch takes no more stores, and is on its way to the disk.
     public mutating func noteClosed(_ batch: UInt64) {
         closedBatch = max(closedBatch, batch)
         if injected(.forgetsLateBatches) { writtenBatch = closedBatch }
     }
 
-    /// Storage has taken this batch and all before it: `release` what has waited for that.
+    /// Batches up to this one are written. Call `release` next.
     public mutating func noteWritten(_ batch: UInt64) {
         closedBatch = max(closedBatch, batch)
         writtenBatch = max(writtenBatch, batch)
         if injected(.takesWrittenForDurable) { durableBatch = writtenBatch }
     }
 
-    /// This batch and all before it are past an fsync: `release` what has waited for that.
+    /// Batches up to this one are durable. Call `release` next.
     public mutating func noteDurable(_ batch: UInt64) {
         durableBatch = max(durableBatch, batch)
     }
 
     // MARK: Fsyncs
 
-    /// Somebody waits until all that is closed is durable, and the policy would not ask for that
-    /// soon. An fsync covers what is written; a late batch is not yet, so the wish stays until one
-    /// was asked for that covers it.
+    /// Requests an fsync of all closed batches. An fsync covers only written batches, so the
+    /// request stays until one covers them all.
     public mutating func wantSync() { wantedBatch = closedBatch }
 
-    /// Whether an fsync is to be asked for as soon as more is written.
+    /// Whether to start an fsync as soon as more is written.
     public var wantsSync: Bool { wantedBatch > askedBatch }
 
-    /// An fsync is asked for. Returns up to which batch it covers; nil when there is nothing that
-    /// it would add.
+    /// Starts an fsync. Returns the last batch that it covers; nil if it would add nothing.
     public mutating func askForSync() -> UInt64? {
         guard writtenBatch > durableBatch else { return nil }
         askedBatch = writtenBatch
         return writtenBatch
     }
 
-    // MARK: What has waited
+    // MARK: Releasing
 
-    /// Takes the next effect that has waited for long enough; nil when there is none.
+    /// Takes the next effect whose hold is reached.
     public mutating func release() -> ShardEffect? {
         if injected(.leavesOutOfTurn) {
             heldForWritten.swapFirst(upTo: writtenBatch)
@@ -92,15 +88,14 @@ public struct Pass: Sendable {
             ?? heldForDurable.popFirst(upTo: durableBatch)
     }
 
-    /// Takes back the replies that have waited since before `ns`, and returns whose they are: a
-    /// disk that is full or hangs may keep them for ever. What goes to other nodes keeps waiting.
+    /// Removes the replies held since before `ns` and returns their numbers: a full or hung disk
+    /// may hold them forever. Messages to peers keep waiting.
     public mutating func giveUpReplies(since ns: UInt64) -> [UInt64] {
         heldForWritten.giveUpReplies(since: ns) + heldForDurable.giveUpReplies(since: ns)
     }
 }
 
 extension ShardEffect {
-    /// What it waits for before it is carried out.
     @inlinable
     public var hold: Hold {
         switch self {

@@ -1,30 +1,28 @@
 /// What a foreground latency's p99 usually is, and whether it is well above that now.
 ///
-/// The usual level is learnt only from intervals in which background work did next to nothing: if
-/// it were learnt always, work that disturbs steadily would soon pass for the usual. A level far
-/// below it is learnt always, and slowly, since nothing makes requests faster than the machine is.
+/// The baseline is learnt only while background work is nearly idle, or steady interference would
+/// become the baseline. A much lower p99 is always learnt, slowly.
 ///
-/// A p99 of a tenth of a second is mostly chance: an fsync, a flush of a memtable or another
-/// process falls into it or does not. So what is judged is that of about the last second, whose
-/// older samples count less and less. Usual is that of a minute's samples, and not a mean of many
-/// p99s: where about one command in a hundred is slow, those leap between fast and slow.
+/// A p99 over 100 ms is mostly noise, so the current one covers about a second, with exponential
+/// decay. The baseline is the p99 of a minute's samples: a mean of p99s is unstable when about 1 %
+/// of commands are slow.
 struct QuietLevel: Sendable {
-    /// Unsure: too few samples since those that no longer count.
+    /// `unsure`: too few samples since `forget`.
     enum Verdict: Sendable { case idle, unsure, calm, disturbed }
 
-    /// Fewer in an interval are nobody whom background work could disturb.
+    /// An interval with fewer samples is idle.
     static let samplesMin = 8
-    /// Fewer give no p99 to act upon, unless more do not come in so many intervals.
+    /// A verdict needs this many samples or intervals.
     private static let samplesSure: Float = 256
     private static let intervalsSure = 8
-    /// The part of a sample's weight that goes with each interval.
-    private static let fading: Float = 0.125
-    /// The usual level is that of so many intervals, later ones counting more.
+    /// The weight that a sample loses per interval.
+    private static let decay: Float = 0.125
+    /// The baseline's window in intervals.
     private static let memory: Float = 600
     private static let learntSure: Float = 100
-    /// While less is known: it may be of a start, with nothing in memory, or of work that disturbs.
+    /// The window while the baseline may still reflect a cold cache or interference.
     private static let memoryUnsure: Float = 16
-    /// A rise that people, and other machines, do not notice.
+    /// Smaller increases are ignored.
     private static let riseNsMin: UInt64 = 500_000
 
     /// Since the last interval.
@@ -32,20 +30,20 @@ struct QuietLevel: Sendable {
     private var recent = LatencyWeights()
     /// Intervals with samples that count.
     private var intervals = 0
-    private var usual = LatencyWeights()
+    private var baseline = LatencyWeights()
     /// Intervals that the usual level was learnt from, up to `memory`.
     private var learnt: Float = 0
 
-    /// Whether more quiet intervals were heard than chance, or a start, could spoil.
+    /// Whether the baseline has enough intervals to outweigh noise and startup.
     var isSure: Bool { learnt >= Self.learntSure }
 
-    /// Less still where work goes on but for a few intervals that are there to learn from.
+    /// The window during a probe, which has few intervals.
     private static let memoryListening: Float = 4
 
     private var memory: Float { isSure ? Self.memory : Self.memoryUnsure }
 
-    /// The usual p99, in ns; 0 while nothing is known.
-    var quietNs: UInt64 { learnt > 0 ? usual.p99Ns : 0 }
+    /// The baseline p99; 0 while unknown.
+    var quietNs: UInt64 { learnt > 0 ? baseline.p99Ns : 0 }
 
     mutating func note(ns: UInt64) {
         recent.add(ns: ns)
@@ -54,42 +52,41 @@ struct QuietLevel: Sendable {
 
     /// Ends an interval and judges it.
     ///
-    /// Disturbed is what exceeds half as much again as usual: those who must not see their p99
-    /// double have to be spared before it does.
+    /// The threshold is 1.5 times the baseline, so that the pacer reacts before the p99 doubles.
     ///
-    /// - Parameter isListening: whether background work pauses so that what is quiet can be learnt.
+    /// - Parameter isListening: whether background work is paused to measure the baseline.
     mutating func judge(isQuiet: Bool, isListening: Bool = false) -> Verdict {
         defer {
             sampleCount = 0
-            recent.scale(by: 1 - Self.fading)
+            recent.scale(by: 1 - Self.decay)
         }
         guard sampleCount >= Self.samplesMin else { return .idle }
         intervals += 1
-        let (usualNs, recentNs) = (quietNs, recent.p99Ns)
+        let (baselineNs, recentNs) = (quietNs, recent.p99Ns)
         if isQuiet || learnt == 0 {
             learnt = min(learnt + 1, Self.memory)
             let memory = isListening && !isSure ? Self.memoryListening : memory
-            usual.approach(recent, by: 1 / min(learnt, memory))
-        } else if recentNs < usualNs / 2 {
-            usual.approach(recent, by: 1 / memory)
+            baseline.approach(recent, by: 1 / min(learnt, memory))
+        } else if recentNs < baselineNs / 2 {
+            baseline.approach(recent, by: 1 / memory)
         }
-        // Whatever goes on, the first that is known is calm.
-        guard usualNs > 0 else { return .calm }
+        // The first measurement counts as calm.
+        guard baselineNs > 0 else { return .calm }
         guard recent.total >= Self.samplesSure || intervals >= Self.intervalsSure else {
             return .unsure
         }
-        let isDisturbed = recentNs > max(usualNs + usualNs / 2, usualNs + Self.riseNsMin)
+        let isDisturbed = recentNs > max(baselineNs + baselineNs / 2, baselineNs + Self.riseNsMin)
         return isDisturbed ? .disturbed : .calm
     }
 
-    /// Samples so far say nothing about what comes now; the usual level stays.
+    /// Discards the recent samples and keeps the baseline.
     mutating func forget() {
         recent = LatencyWeights()
         (sampleCount, intervals) = (0, 0)
     }
 }
 
-/// How much samples of each latency weigh.
+/// A weighted latency histogram.
 private struct LatencyWeights: Sendable {
     /// Buckets a quarter of a power of two wide, from 1 µs to about a minute.
     private static let bucketsCount = 26 * 4
@@ -102,7 +99,7 @@ private struct LatencyWeights: Sendable {
         for index in weights.indices { weights[index] *= factor }
     }
 
-    /// Goes the `part` of the way to `other`.
+    /// Interpolates towards `other`.
     mutating func approach(_ other: LatencyWeights, by part: Float) {
         for index in weights.indices {
             weights[index] += (other.weights[index] - weights[index]) * part

@@ -62,7 +62,7 @@ struct ShardContext: Sendable {
         max(deadlineNs, now.monotonicNs + ShardContext.tickMs * 1_000_000)
     }
 
-    /// Values that expire up to this time, in ms since 1970, are expired.
+    /// The current time for expiry; 0 while the common time is unknown.
     var expiredMs: UInt64 { clock.isSound ? now.wallMs : 0 }
 
     // MARK: Peers
@@ -100,7 +100,6 @@ struct ShardContext: Sendable {
         if refusal == .leaving { routing.setReachable(node, false) }
     }
 
-    /// `node` has not answered a request in its time.
     mutating func noteTimeout(of node: NodeNumber) {
         if node != routing.node, timeouts.note(node, nowNs: now.monotonicNs) {
             effects.append(.peerTimedOut(node))
@@ -118,7 +117,7 @@ struct ShardContext: Sendable {
         effects.append(.write(change))
     }
 
-    /// Whether background work may go on now. If not, `wakeNs` is no later than when it may.
+    /// Whether background work may run now. If not, lowers `wakeNs` to when it may.
     mutating func mayWorkInBackground(orWakeAt wakeNs: inout UInt64) -> Bool {
         if pacer.grant(nowNs: now.monotonicNs) > 0 { return true }
         wakeNs = min(wakeNs, pacer.nextGrantNs(nowNs: now.monotonicNs))

@@ -2,7 +2,7 @@
 public struct ShardCounters: Sendable, Equatable {
     public var reads: UInt64 = 0
     public var writes: UInt64 = 0
-    /// Keys that commands which only read have found a value of, and those they have not.
+    /// Keyspace hits and misses of read-only commands.
     public var keysFound: UInt64 = 0
     public var keysMissed: UInt64 = 0
     public var forwards: UInt64 = 0
@@ -10,12 +10,11 @@ public struct ShardCounters: Sendable, Equatable {
     public var cacheMisses: UInt64 = 0
     public var quorumFailures: UInt64 = 0
     public var mismatches: UInt64 = 0
-    /// Objects sent to replicas that were behind: while a client waited, or after its answer.
+    /// Read repairs before, and after, the client's reply.
     public var repairs: UInt64 = 0
     public var backgroundRepairs: UInt64 = 0
     public var repairsFailed: UInt64 = 0
-    /// Requests beyond what was needed: sent, answered before the slow one, not sent because
-    /// too many were; and those sent only to know how fast a replica is now.
+    /// Hedged requests: sent, faster than the original, and over budget. Probes measure latency.
     public var hedges: UInt64 = 0
     public var hedgesWon: UInt64 = 0
     public var hedgesDenied: UInt64 = 0
@@ -27,11 +26,11 @@ public struct ShardCounters: Sendable, Equatable {
     public var coverings: UInt64 = 0
     public var actorsPruned: UInt64 = 0
     public var amnesias: UInt64 = 0
-    /// Keys on which this node goes on under another actor, for a loss that was the key's own.
+    /// Keys that got a new actor because their own context had lost dots.
     public var actorsRenewed: UInt64 = 0
     public var refusals: UInt64 = 0
     public var stampsRefused: UInt64 = 0
-    /// Objects and hints in which timestamps were settled that no clock can have given.
+    /// Objects and hints whose impossible timestamps were corrected.
     public var stampsSettled: UInt64 = 0
     /// Commands that were refused since this node's clock is wrong.
     public var clockRefusals: UInt64 = 0
@@ -55,34 +54,33 @@ public struct ShardCounters: Sendable, Equatable {
     /// Writes among them.
     public var fallbackWrites: UInt64 = 0
     public var hintsStored: UInt64 = 0
-    /// Handed over to their targets, and removed.
+    /// Acknowledged by their targets, and deleted.
     public var hintsDelivered: UInt64 = 0
-    /// Taken from other nodes that had kept them for this one.
+    /// Received from other nodes.
     public var hintsTaken: UInt64 = 0
-    /// Given up: past a bound, or not to be read.
+    /// Past a bound, or unreadable.
     public var hintsDropped: UInt64 = 0
-    /// Partitions of a node whose hints were given up.
+    /// Pairs of target and partition whose hints were dropped.
     public var hintRangesDropped: UInt64 = 0
-    /// Partitions that were compared with another replica's, and those that were found the same.
+    /// Anti-entropy comparisons.
     public var treeRequests: UInt64 = 0
     public var exchanges: UInt64 = 0
     public var exchangesEqual: UInt64 = 0
     public var segmentsDiffering: UInt64 = 0
-    /// What other replicas had missed, and was sent.
+    /// Sent by anti-entropy.
     public var keysRepaired: UInt64 = 0
     public var bytesRepaired: UInt64 = 0
-    /// What was sent in bulk to nodes that get a partition.
+    /// Sent in bulk to new replicas.
     public var keysStreamed: UInt64 = 0
     public var bytesStreamed: UInt64 = 0
     /// Records deleted here because their keyspace has fewer replicas now.
     public var keysCleanedUp: UInt64 = 0
-    /// Tombstones that all replicas had, and have deleted.
     public var tombstonesPurged: UInt64 = 0
-    /// Actors of members that are gone, which contexts have lost by the same proof.
+    /// Actors of departed members removed from contexts.
     public var actorsRetired: UInt64 = 0
-    /// Trees that were made by counting what is stored.
+    /// Trees rebuilt from the stored records.
     public var treesCounted: UInt64 = 0
-    /// Leaves that were not what is stored, by what the disk has lost or changed.
+    /// Leaves that did not match the disk.
     public var segmentsCorrected: UInt64 = 0
 
     public init() {}

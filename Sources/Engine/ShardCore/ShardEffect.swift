@@ -11,16 +11,14 @@ public enum ShardEffect: Sendable {
     /// the node itself.
     case read(
         InlineFirst<[UInt8]>, ReadToken, for: RequestSource?, after: Hold)
-    /// Read what begins at `from` and ends before `to`, off the loop, until one of the limits
-    /// is reached; the token comes back in `scanned`.
+    /// Scan `from..<to` off the loop, within the limits; the token comes back in `scanned`.
     case scan(from: [UInt8], to: [UInt8], ScanLimits, ReadToken, after: Hold)
     /// Run this on a worker; the result comes back in `bulkDone`.
     indirect case bulk(BulkWork, after: Hold)
     /// Add this to the pass's batch.
     case write(WriteBatch.Change)
     case reply(UInt64, Reply, after: Hold)
-    /// The client's command waits for its turn: nothing more is to be taken from that client
-    /// until it is answered.
+    /// The command is postponed: read nothing more from its client until it is answered.
     case heldBack(UInt64)
     /// On the connection that this shard opened to the node.
     ///
@@ -31,13 +29,12 @@ public enum ShardEffect: Sendable {
     /// Start an fsync now: something waits for one that the policy would not start soon.
     case requestSync
     case hintNotice(HintNotice)
-    /// Tell the admin who asked.
+    /// The answer to an admin's request.
     case describe(token: UInt64, KeyDescription)
     /// The trust horizon has moved: keep it with the next clean stop's marker.
     ///
     /// - Parameter hasForgotten: whether the node does not know some of its writes.
     case horizonMoved(UInt64, hasForgotten: Bool)
-    /// The node has let a request time out: the failure detector should look at it. At most one
-    /// for a node in `PeerTimeouts.pauseNs`.
+    /// A request to the node timed out. Reported at most once per `PeerTimeouts.pauseNs`.
     case peerTimedOut(NodeNumber)
 }

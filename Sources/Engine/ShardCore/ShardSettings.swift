@@ -1,6 +1,5 @@
 public import MartletEssentials
 
-/// What a shard is told once.
 public struct ShardSettings: Sendable {
     /// Bytes of the records of writes in flight at once; past it clients get `-OVERLOADED`.
     static let writeBytesMax = 256 << 20
@@ -8,15 +7,14 @@ public struct ShardSettings: Sendable {
     static let parkedBytesMax = 64 << 20
 
     public var node: NodeNumber
-    /// Which of the node's shards this is, and how many there are: a partition belongs to the
-    /// one whose number is the remainder of its own.
+    /// This shard's index and the number of shards. Partitions are assigned by remainder.
     public var shard = 0
     public var shards = 1
     /// Acknowledge only what is past an fsync (`wal-sync always`).
     public var acknowledgesDurable: Bool
     /// Bytes of decoded objects held in memory.
     public var cacheBytesMax: Int
-    /// Actors that a context keeps: past it the oldest are cut.
+    /// Beyond this, a context's oldest actors are pruned.
     public var contextActorsMax: Int
     public var driftMsMax: UInt64
     /// A value after APPEND, SETRANGE and the like may not be longer.
@@ -29,28 +27,24 @@ public struct ShardSettings: Sendable {
     public var epochsUsedMs: UInt64
     /// No timestamp that earlier runs have stored is later, in ms: see `TimestampHighWaterMark`.
     public var stampsUsedMs: UInt64 = 0
-    /// Bytes of hints that this shard keeps; past it the oldest go.
+    /// Beyond this size or age, the oldest hints are dropped.
     public var hintBytesMax: Int
-    /// Hints that have waited for longer go, too.
     public var hintAgeMsMax: UInt64
-    /// Every two replicas of a partition compare what they hold at least as often.
+    /// The longest time between two comparisons of a pair of replicas.
     public var antiEntropyPeriodNs: UInt64 = 300_000_000_000
-    /// All that is stored is read once in this time, and compared with the trees.
+    /// All records are read and checked against the trees once per period.
     public var scrubPeriodNs: UInt64 = 14 * 86_400_000_000_000
-    /// How fine the leaves of trees may become (`Segments`), which memory decides, and with how
-    /// many keys each on average they become finer.
+    /// The finest tree scale that memory allows, and the mean keys per leaf that trigger
+    /// refinement.
     public var treeScaleMax = 0
     package var leafKeysMax = 32
-    /// Records that are counted at once.
+    /// Records per scan of a recount.
     package var countedMax = 256
-    /// Bytes of a partition that this node gets which are made one SST file, about; 0: all comes
-    /// by comparing.
+    /// The approximate size of an ingested SST file; 0 moves partitions by anti-entropy alone.
     package var streamBytes = 4 << 20
-    /// How long a tombstone stays after it was first seen, at least: longer than any request, or
-    /// message, is in flight.
+    /// The minimum tombstone age. It must exceed the lifetime of any request or message.
     public var purgeRestNs: UInt64 = 60_000_000_000
-    /// Whether commands wait, after a start and after a standstill, until it is known how far
-    /// the other members are.
+    /// Whether commands wait for the members' epochs after a start or a stall.
     public var confirmsEpoch = false
     /// Whether the operator has declared that a directory whose topology names no other member is
     /// the whole cluster, even if it was restored.
@@ -60,23 +54,22 @@ public struct ShardSettings: Sendable {
     package var inFlightMax = 65_536
     /// Events that wait for loads; the same bound, for the same reason.
     package var parkedMax = 65_536
-    /// Bounds of bytes that are in flight, and that wait; of writes that some replica owes an
-    /// answer.
+    /// Bounds of bytes in flight, of bytes waiting, and of writes that a replica has yet to answer.
     package var writeBytesMax = ShardSettings.writeBytesMax
     package var parkedBytesMax = ShardSettings.parkedBytesMax
     package var lingeringMax = 65_536
-    /// Concurrent values that one key may gather from clients. Merging is never refused; a
-    /// client that writes blindly, again and again, is told to read first.
+    /// Siblings that clients may add to a key before they must read first. Merges are never
+    /// refused.
     package var siblingsMax = 128
-    /// Dots beyond gaps that a client's context may gather before those are left out whose
-    /// values have been replaced: 32 take half a kilobyte.
+    /// Beyond this, a client's context omits the exceptions whose values were superseded (16 bytes
+    /// each).
     package var tokenExceptionsMax = 32
     package var heavyWork = HeavyWorkBounds()
-    /// Whether replicas cannot tell who knows more of a key: see `KeyDigest.weight`.
+    /// Makes anti-entropy's guess of the newer replica useless: see `KeyDigest.weight`.
     package var guessesWildly = false
-    /// Requests that are ended in one pass: a few milliseconds if each leaves hints.
+    /// Requests ended per pass: a few milliseconds if each leaves hints.
     package var endingsMax = 512
-    /// Whether no command is carried out before it is known what time the members have.
+    /// Whether commands wait until the common time is known.
     public var waitsForClock = false
 
     public init(
@@ -99,8 +92,7 @@ public struct ShardSettings: Sendable {
         self.hintAgeMsMax = hintAgeMsMax
     }
 
-    /// In bytes of values: two of the largest, as `value-max` is by default. Where that is more,
-    /// one value may still be as large.
+    /// Two values of the default `value-max`, or one if that is larger.
     var siblingBytesMax: Int { max(32 << 20, valueSizeMax) }
 
 }

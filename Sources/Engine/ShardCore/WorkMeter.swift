@@ -2,16 +2,15 @@ internal import MartletCommands
 
 /// In bytes.
 package struct HeavyWorkBounds: Sendable {
-    /// Smaller values are not counted: a thousand of them are less than one pass may do.
+    /// Smaller values are not metered: a thousand of them fit in one pass.
     package var sizeMin = 4 << 10
-    /// What is less never waits for its own sake.
+    /// Less work is never postponed for its own size.
     package var workMin = 64 << 10
-    /// What a pass goes through before the rest waits; some 5 ms.
+    /// The budget of a pass; about 5 ms.
     package var passMax = 16 << 20
-    /// What takes so long that it comes after whatever else there is to do, once there is much of
-    /// it; some 1 ms.
+    /// Under pressure, work of this size (about 1 ms) runs last.
     package var lastMin = 4 << 20
-    /// What any command counts for that has waited: so many of them go on in a pass.
+    /// The minimum charge of a postponed command, which bounds how many resume in a pass.
     package var leastOfOne = 32 << 10
 
     package init() {}
@@ -22,21 +21,20 @@ struct WorkMeter: Sendable {
     private static let waryNs: UInt64 = 100_000_000
 
     let bounds: HeavyWorkBounds
-    /// Bytes gone through in this pass.
+    /// Bytes processed in this pass.
     private(set) var spent = 0
-    /// Whether a pass has done its part a short while ago.
+    /// Whether a pass has recently used up its budget.
     private(set) var isWary = false
     private var warySinceNs: UInt64 = 0
-    /// Work from which writes wait, because the disk has yet to take what was stored before: large
-    /// values would pile up on the way to it, and every small one behind them.
+    /// Writes of this much work wait while the disk has a backlog. Otherwise large values would
+    /// pile up and delay every small one.
     private(set) var writeMax = Int.max
 
     init(_ bounds: HeavyWorkBounds) { self.bounds = bounds }
 
-    /// Whether this pass has done its part.
     var isSpent: Bool { spent >= bounds.passMax }
     var isDiskBehind: Bool { writeMax < .max }
-    /// Whether anybody may have to wait: asked before all else, for each command.
+    /// Whether a command may have to wait. Checked first for each command.
     var isPressed: Bool { isSpent || isWary || isDiskBehind }
 
     mutating func beginPass() { spent = 0 }
@@ -53,7 +51,7 @@ struct WorkMeter: Sendable {
         warySinceNs = 0
     }
 
-    /// Something waits for its turn: this is not over.
+    /// Stays wary while commands are postponed.
     mutating func noteWaiting(nowNs: UInt64) { warySinceNs = nowNs }
 
     mutating func tick(nowNs: UInt64) {
@@ -62,7 +60,7 @@ struct WorkMeter: Sendable {
         isWary = nowNs < warySinceNs + Self.waryNs
     }
 
-    /// - Parameter bytes: the size of a value that is not to be stored now; .max: any is.
+    /// - Parameter bytes: values of this size must wait; .max if none must.
     /// - Returns: whether more may be stored than before.
     mutating func noteDisk(storingMax bytes: Int) -> Bool {
         let before = writeMax

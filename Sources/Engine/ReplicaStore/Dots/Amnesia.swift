@@ -16,12 +16,12 @@ extension ReplicaStore {
         let node = context.settings.node
         var wasPruned = false
         for entry in incoming.entries where entry.actor.node == node {
-            let isCut = noticeAmnesia(entry.actor, entry.counter, handle: handle, &context)
-            wasPruned = wasPruned || isCut
+            let isPruned = noticeAmnesia(entry.actor, entry.counter, handle: handle, &context)
+            wasPruned = wasPruned || isPruned
         }
         for dot in incoming.exceptions where dot.actor.node == node {
-            let isCut = noticeAmnesia(dot.actor, dot.counter, handle: handle, &context)
-            wasPruned = wasPruned || isCut
+            let isPruned = noticeAmnesia(dot.actor, dot.counter, handle: handle, &context)
+            wasPruned = wasPruned || isPruned
         }
         return wasPruned
     }
@@ -38,16 +38,15 @@ extension ReplicaStore {
                 cached.object.context.latestActor(of: node)
             )
         }
-        // As a rule it was purged with the key, and a client remembers it, whoever has written
-        // since. What else may be forgotten is safe as well: no key is begun under an actor from
-        // before.
+        // Usually the actor was purged with the key and a client still remembers it. Other lost
+        // dots are safe too, since no key starts under an actor from before the purge.
         let wasPurged =
             actor.epochMs <= dots.purgedEpochMs
             && latest?.epochMs != actor.epochMs
         var mayBePruned = isFull
         if injected(.takesCutForForgotten) { mayBePruned = false }
         if wasPurged || mayBePruned {
-            // One that was left behind is not continued, whatever comes back of it.
+            // An actor that was already replaced is never reused.
             return latest.map { $0.epochMs <= actor.epochMs } ?? true
         }
         context.counters.amnesias += 1

@@ -21,17 +21,16 @@ struct DotSource: Sendable {
 
     private(set) var trustHorizonMs: UInt64
     private var lastEpochMs: UInt64 = 0
-    /// The latest that a purged tombstone had: it may come back from who has not purged it yet.
+    /// The highest own epoch in a purged tombstone, which another replica may still send back.
     private(set) var purgedEpochMs: UInt64 = 0
     /// Every own actor that was pruned from a context is older than this.
     private var unprunedEpochMs: UInt64 = 0
-    /// What epochs must not exceed, since the disk promises it: a clock that jumps ahead of the
-    /// next promise stalls for epochs.
+    /// The durable upper bound of epochs. If the clock jumps past it, epochs stall.
     private(set) var epochCeilingMs: UInt64
     private var fallbackDots: FallbackDots
 
-    /// Whether keys were given to others since the horizon was moved.
-    private var hasLeft = false
+    /// Whether keys have moved away since the horizon last moved.
+    private var hasReleasedKeys = false
 
     init(_ settings: ShardSettings) {
         node = settings.node
@@ -47,15 +46,14 @@ struct DotSource: Sendable {
 
     // MARK: Epochs
 
-    /// The most actor epochs reach to: what a clean stop writes down as the next horizon's floor.
+    /// The highest actor epoch, which a clean stop stores as the next trust horizon's floor.
     var epochReachedMs: UInt64 { max(lastEpochMs, trustHorizonMs) }
 
     mutating func raiseCeiling(to ceilingMs: UInt64) {
         epochCeilingMs = max(epochCeilingMs, ceilingMs)
     }
 
-    /// The number of this run, or what has become of it. It does not follow the clock, which may
-    /// come to a time again at which another run was.
+    /// The current epoch. It does not follow the clock, which may return to an earlier run's time.
     @discardableResult
     private mutating func issueEpoch(_ now: Now) -> UInt64 {
         let reachedMs = epochReachedMs
@@ -70,17 +68,17 @@ struct DotSource: Sendable {
         pastEpochMs epochMs: UInt64, hasForgotten: Bool, _ now: Now,
         into effects: inout [ShardEffect]
     ) {
-        hasLeft = false
+        hasReleasedKeys = false
         trustHorizonMs = min(max(issueEpoch(now), epochMs) + strideMs, Actor.epochMsMax)
         effects.append(.horizonMoved(trustHorizonMs, hasForgotten: hasForgotten))
     }
 
     /// Keys have moved away, and with them what this node knew of its dots there.
-    mutating func noteLeft() { hasLeft = true }
+    mutating func noteLeft() { hasReleasedKeys = true }
 
     /// This node is gaining keys, and must not continue actors that it once had there.
     mutating func beginAgain(_ now: Now, into effects: inout [ShardEffect]) {
-        guard hasLeft else { return }
+        guard hasReleasedKeys else { return }
         moveHorizon(pastEpochMs: epochReachedMs, hasForgotten: false, now, into: &effects)
     }
 
@@ -91,7 +89,7 @@ struct DotSource: Sendable {
         lastEpochMs = min(max(lastEpochMs, ownEpochMs) + 1, Actor.epochMsMax)
     }
 
-    /// A key has forgotten this actor of the node, and all before it, as all replicas have.
+    /// All replicas have purged this own actor, and older ones, from a key.
     mutating func notePurged(ownEpochMs: UInt64) {
         purgedEpochMs = max(purgedEpochMs, ownEpochMs)
         guard ownEpochMs >= lastEpochMs else { return }
@@ -100,19 +98,19 @@ struct DotSource: Sendable {
 
     // MARK: Dots
 
-    /// A dot that was never used: this node's next one for a key.
+    /// This node's next dot for a key.
     ///
-    /// The node goes on under its actor if that actor's epoch is not before the trust horizon. An
-    /// actor that the client's context knows better than we do is not continued either.
+    /// The actor is reused unless it is below the trust horizon or the client has seen later dots
+    /// of it.
     ///
-    /// - Parameter last: the latest one of this node that the key's context has.
-    /// - Parameter seen: what the client has seen, where it says so.
+    /// - Parameter last: this node's latest dot in the key's context.
+    /// - Parameter seen: the client's context, if it sent one.
     mutating func next(
         after last: Dot?, seen: CausalContext?, _ now: Now,
         into effects: inout [ShardEffect]
     ) -> Dot {
-        // Of an earlier run, which has got past its ceiling since others knew of later epochs, and
-        // has ended before it could lay another one.
+        // An earlier run passed its ceiling, following epochs that peers knew, and stopped before
+        // it stored a new one.
         if let last, last.actor.epochMs > epochReachedMs, trustHorizonMs > 0 {
             moveHorizon(
                 pastEpochMs: last.actor.epochMs, hasForgotten: false, now, into: &effects)
@@ -128,17 +126,14 @@ struct DotSource: Sendable {
         }
         let claimedMs = seen?.newestEpochMs(of: node) ?? 0
         let newestMs = max(last?.actor.epochMs ?? 0, claimedMs)
-        // Only past what this run has not got past: each step more is one that the next run has to
-        // get past.
+        // Skip ahead only if necessary: the next run has to skip every epoch used here.
         if issueEpoch(now) <= newestMs {
             lastEpochMs = min(newestMs + strideMs, Actor.epochMsMax)
         }
         return Dot(actor: Actor(node: node, epochMs: lastEpochMs), counter: 1)
     }
 
-    /// Whether the writer has seen dots of this node that are later than `last`, the latest one of
-    /// this key that it knows itself. Dots of its earlier actors are no matter: it makes no more of
-    /// these.
+    /// Whether `seen` has own dots later than `last`. Older actors issue no more dots.
     private func knows(_ seen: CausalContext, past last: Dot) -> Bool {
         func isLater(_ actor: Actor, _ counter: UInt64) -> Bool {
             guard actor.node == node else { return false }
@@ -149,7 +144,7 @@ struct DotSource: Sendable {
             || seen.exceptions.contains { isLater($0.actor, $0.counter) }
     }
 
-    /// The first dot of an actor that was never used, for a key whose own record tells too little.
+    /// The first dot of a new actor, for a key whose record may lack own dots.
     ///
     /// - Parameter knownMs: the latest epoch of this node that the key knows of.
     mutating func fresh(pastEpochMs knownMs: UInt64, _ now: Now) -> Dot {
@@ -160,7 +155,7 @@ struct DotSource: Sendable {
 
     // MARK: As a fallback
 
-    /// A dot that was never used, for a write by a fallback.
+    /// A new dot for a write that this node coordinates as a fallback.
     ///
     /// - Parameter context: all that is known of the key.
     mutating func nextOfFallback(
@@ -203,7 +198,7 @@ struct DotSource: Sendable {
         fallbackDots.forget(usedMs: lastEpochMs)
     }
 
-    /// Actors from before are not to be continued by the next run, if this one ends in order.
+    /// After a clean stop, the next run must not reuse actors below this epoch.
     var horizonAtStopMs: UInt64 {
         guard fallbackDots.reachedMs > 0 else { return trustHorizonMs }
         return max(trustHorizonMs, min(fallbackDots.reachedMs + 1, Actor.epochMsMax))

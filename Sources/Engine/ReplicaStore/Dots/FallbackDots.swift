@@ -7,20 +7,19 @@ internal import MartletRecords
 /// delivered, and what it finds later may be older than its newest dot. So it continues only from
 /// this table, and otherwise begins an actor above every epoch that it may have used.
 struct FallbackDots: Sendable {
-    /// Keys remembered; past it all are forgotten, which costs each of them one more actor.
+    /// Beyond this, all keys are forgotten, which costs each one more actor.
     static let countMax = 8192
 
     /// Looked up by key and never iterated.
     private var latest: [ObjectKey: Dot] = [:]
-    /// No epoch above was used before this memory began. In ms, as all epochs.
+    /// The highest epoch used before the table was last cleared.
     private var usedMs: UInt64
-    /// The most that a fallback's actor has reached in this run; 0 when there was none.
+    /// The highest fallback epoch of this run; 0 for none.
     private(set) var reachedMs: UInt64 = 0
 
     init(usedMs: UInt64) { self.usedMs = usedMs }
 
-    /// The dot to go on from, if `known`, all that is known of the key now, holds nothing newer of
-    /// that actor and nothing less.
+    /// The dot to continue from, if it is exactly its actor's latest in `known`.
     func latest(of key: ObjectKey, in known: CausalContext) -> Dot? {
         guard let dot = latest[key], known.highestCounter(of: dot.actor) == dot.counter else {
             return nil
@@ -33,14 +32,14 @@ struct FallbackDots: Sendable {
         max(usedMs, latest[key]?.actor.epochMs ?? 0) + 1
     }
 
-    /// - Parameter reachedMs: the most that epochs of this shard have reached.
+    /// - Parameter reachedMs: the shard's highest epoch.
     mutating func note(_ dot: Dot, of key: ObjectKey, reachedMs: UInt64) {
         if latest.count >= Self.countMax, latest[key] == nil { forget(usedMs: reachedMs) }
         latest[key] = dot
         self.reachedMs = max(self.reachedMs, dot.actor.epochMs)
     }
 
-    /// Begins again: no actor made so far is continued.
+    /// No actor issued so far is reused afterwards.
     mutating func forget(usedMs: UInt64) {
         latest.removeAll()
         self.usedMs = max(self.usedMs, usedMs)

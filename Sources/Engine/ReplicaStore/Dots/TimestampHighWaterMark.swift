@@ -4,8 +4,8 @@ internal import MartletRecords
 
 /// A bound of the timestamps that a shard has stored, kept with the data.
 ///
-/// A tombstone has no timestamp, and a hybrid clock starts again in each run. Without this record a
-/// node that restarts could not tell a purge how late the values were that it has deleted.
+/// A tombstone has no timestamp, and the hybrid clock restarts in each run. Without this record a
+/// restarted node could not tell tombstone GC how recent its deleted values were.
 ///
 /// On disk, in the meta family. Never reorder or reuse:
 ///
@@ -23,7 +23,7 @@ public struct TimestampHighWaterMark: Sendable {
 
     init(earlierMs: UInt64) { self.earlierMs = earlierMs }
 
-    /// The bound that the records' values tell together: the node may have other shards by now.
+    /// The maximum over all shards' records, since the number of shards may have changed.
     public static func latestMs(in values: [[UInt8]]) -> UInt64 {
         values.reduce(0) { latestMs, value in
             var reader = ByteReader(value)
@@ -41,7 +41,7 @@ public struct TimestampHighWaterMark: Sendable {
     mutating func change(covering latestMs: UInt64, _ settings: ShardSettings) -> WriteBatch.Change?
     {
         guard latestMs > storedMs else { return nil }
-        // Little enough to be over before a round's rest is.
+        // Shorter than the minimum tombstone age, so that it delays no purge.
         let stepMs = min(settings.purgeRestNs / 4_000_000, Self.stepMsMax)
         storedMs = max(latestMs + stepMs, earlierMs)
         var (key, value) = (Self.keysStart, [UInt8]())

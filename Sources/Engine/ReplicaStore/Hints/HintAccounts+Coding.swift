@@ -2,7 +2,6 @@ internal import MartletEssentials
 internal import MartletRecords
 
 extension HintAccounts.Account {
-    /// As it is stored.
     func encoded(now: Now) -> [UInt8] {
         let ageMs = records > 0 ? now.monotonicMs - oldestMs : 0
         return HintRecord.value(

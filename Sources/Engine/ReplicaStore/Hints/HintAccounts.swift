@@ -1,12 +1,10 @@
 internal import MartletEssentials
 internal import MartletPlacement
 
-/// How many hints wait for whom, by target and partition: what bounds are checked against, what
-/// says where to look for a key's hints, and what admins are shown.
+/// Hint totals by target and partition, for enforcing bounds, locating hints and statistics.
 ///
-/// Each account is stored in the batch that changes its hints, so the accounts are exact after any
-/// crash and a start reads them, not the hints. Only the parts of a partition that was split count
-/// too many, until they are delivered.
+/// Each account is stored in the batch that changes its hints, so it is exact after a crash and
+/// startup need not read the hints. Only the parts of a split partition overcount, until delivery.
 ///
 /// Confined to its shard.
 struct HintAccounts: Sendable {
@@ -14,17 +12,16 @@ struct HintAccounts: Sendable {
         var records = 0
         /// Of keys and values, as they are stored.
         var bytes = 0
-        /// When the first of them was kept, by the monotonic clock; before its beginning when that
-        /// was in an earlier run. Means nothing without any.
+        /// Monotonic time of the oldest hint, if any. It may be negative after a restart.
         var oldestMs: Int64 = 0
-        /// When the account was stored last, by the same clock.
+        /// Monotonic time of the account's last write.
         var storedMs: Int64 = 0
-        /// Since when the target misses writes whose hints were dropped; 0 when it does not.
+        /// When hints for the target were first dropped; 0 if none were.
         var dirtySinceMs: UInt64 = 0
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
 
-        /// Adds what another one says, of a partition that this is one of so many parts of.
+        /// Adds the account of a partition that was split into `parts`.
         mutating func add(_ other: Account, parts: Int) {
             oldestMs = records > 0 ? min(oldestMs, other.oldestMs) : other.oldestMs
             storedMs = other.storedMs
@@ -49,7 +46,7 @@ struct HintAccounts: Sendable {
 
     var isEmpty: Bool { records == 0 }
 
-    /// All nodes that there is an account of, ascending.
+    /// Ascending.
     var targets: [NodeNumber] { queues.map(\.target) }
 
     /// The nodes that have hints in `partition`, ascending.
@@ -78,7 +75,7 @@ struct HintAccounts: Sendable {
         return nil
     }
 
-    /// The account whose hints wait longest.
+    /// The account with the oldest hints.
     var oldest: (target: NodeNumber, partition: PartitionID, account: Account)? {
         var found: (target: NodeNumber, partition: PartitionID, account: Account)?
         for queue in queues where queue.records > 0 {
@@ -90,7 +87,7 @@ struct HintAccounts: Sendable {
         return found
     }
 
-    /// Changes an account and keeps the sums.
+    /// Changes an account and updates the totals.
     ///
     /// - Parameter partitions: how many there are.
     mutating func update(
@@ -107,8 +104,7 @@ struct HintAccounts: Sendable {
         bytes += after.bytes - before.bytes
     }
 
-    /// An account with hints that was not stored since `beforeMs`: how long they wait is known to a
-    /// later run only from what is stored.
+    /// A non-empty account last stored before `beforeMs`. A later run knows only the stored age.
     func unstored(since beforeMs: Int64) -> (
         target: NodeNumber, partition: PartitionID, account: Account
     )? {
@@ -134,7 +130,7 @@ struct HintAccounts: Sendable {
         return (queue.records, queue.bytes, oldestMs == .max ? nil : oldestMs, dirty)
     }
 
-    /// The partitions of `target` that miss dropped hints, and since when.
+    /// The partitions in which hints for `target` were dropped, and since when.
     func dirty(of target: NodeNumber) -> [(partition: PartitionID, sinceMs: UInt64)] {
         guard let queue = queue(of: target) else { return [] }
         return queue.accounts.enumerated().compactMap { index, account in

@@ -2,12 +2,11 @@ internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRecords
 
-/// The hints of the keys that were written lately, decoded: a hint is merged with what waits
-/// already, and a pass's stores are not in RocksDB before the pass ends.
+/// Decoded hints of recently written keys. A new hint is merged with the stored one, which is not
+/// in RocksDB until its pass ends.
 ///
-/// Invariant: an entry holds every hint of its key. One whose last change is not yet written is
-/// never evicted; a read of RocksDB in between would bring back the past.
-/// Confined to its shard.
+/// Invariant: an entry holds every hint of its key, and is not evicted until its last change is
+/// written, since a read would return stale data.
 struct HintCache: Sendable {
     /// One key's hint for one node.
     struct Copy: Sendable {
@@ -19,7 +18,7 @@ struct HintCache: Sendable {
 
     struct KeyHints: Sendable {
         var copies: [Copy] = []
-        /// The batch of the last change; 0 when it is as it was read.
+        /// The batch of the last change; 0 if unchanged.
         var batch: UInt64 = 0
 
         fileprivate var size: Int { copies.reduce(0) { $0 + $1.size } }
@@ -33,17 +32,15 @@ struct HintCache: Sendable {
         }
     }
 
-    /// Keys held.
     static let countMax = 8192
-    /// Bytes of their hints, as they are stored: so many keys at a kilobyte each. Large values must
-    /// not fill the memory of all who keep them.
+    /// In stored bytes, so that large values cannot exhaust memory.
     static let bytesMax = 8 << 20
-    /// How many keys one insertion looks at for one to evict.
+    /// Eviction candidates per insertion.
     private static let evictionStepsMax = 8
 
     /// Looked up by key and never iterated.
     private var entries: [ObjectKey: KeyHints] = [:]
-    /// The keys in the order in which they came, from `head` on.
+    /// Keys in insertion order, from `head` on.
     private var order: [ObjectKey] = []
     private var head = 0
 
@@ -56,6 +53,7 @@ struct HintCache: Sendable {
 
     mutating func insert(_ key: ObjectKey, _ entry: KeyHints, writtenBatch: UInt64) {
         evict(writtenBatch: writtenBatch)
+        invariant(bytes >= 0, "the hint cache's size is negative")
         bytes += entry.size
         if let replaced = entries.updateValue(entry, forKey: key) {
             bytes -= replaced.size
@@ -64,7 +62,7 @@ struct HintCache: Sendable {
         }
     }
 
-    /// Works on an entry in place; nil, and nothing done, when the key is not held.
+    /// Updates an entry in place; nil if the key is not cached.
     mutating func update<Result>(
         _ key: ObjectKey, _ body: (inout KeyHints) -> Result
     ) -> Result? {

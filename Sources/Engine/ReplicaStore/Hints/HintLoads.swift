@@ -2,9 +2,9 @@ internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRecords
 
-/// What waits until it is known which hints a key has.
+/// Work that needs a key's hints in memory.
 enum HintTask: Sendable {
-    /// A waiter that is told when the hint is stored.
+    /// A waiter to notify when the hint is stored.
     struct Receipt: Sendable {
         let token: WaiterToken
         let wantsDurability: Bool
@@ -15,15 +15,14 @@ enum HintTask: Sendable {
     case keep(record: [UInt8], target: NodeNumber, for: Receipt?)
     /// Reports the key's hints.
     case read(WaiterToken)
-    /// The target refuses the hint's timestamps: what is kept is to get others.
+    /// Corrects timestamps that the target has refused.
     case settle
 
-    /// Whether somebody waits for an answer, and can be told to look elsewhere.
-    fileprivate var hasAsker: Bool {
+    /// Whether a refusal can be reported to someone.
+    fileprivate var hasWaiter: Bool {
         if case .keep(_, _, nil) = self { false } else { true }
     }
 
-    /// Bytes of the record that it holds.
     fileprivate var size: Int {
         if case .keep(let record, _, _) = self { record.count } else { 0 }
     }
@@ -33,7 +32,7 @@ enum HintTask: Sendable {
 struct HintLoads: Sendable {
     struct Load: Sendable {
         let key: ObjectKey
-        /// Under whom the key is looked for, ascending.
+        /// The targets whose hints are read, ascending.
         let targets: [NodeNumber]
         var tasks: [HintTask]
     }
@@ -43,20 +42,19 @@ struct HintLoads: Sendable {
     /// Looked up by token and never iterated.
     private var loads: [UInt64: Load] = [:]
     private(set) var lastToken: UInt64 = 0
-    /// Tasks that wait.
+    /// The number of waiting tasks, and the bytes of their records.
     private(set) var count = 0
-    /// Bytes of the records among them.
     private(set) var bytes = 0
-    /// Loads that the storage had no room for, in the order in which they are to be asked again.
+    /// Loads that storage rejected as overloaded, in retry order.
     private(set) var postponed: [UInt64] = []
-    /// Loads up to this token may show what was dropped since.
+    /// Loads up to this token may return dropped hints.
     private var staleToken: UInt64 = 0
 
     func isLoading(_ key: ObjectKey) -> Bool { tokens[key] != nil }
 
     func isAwaited(_ token: UInt64) -> Bool { loads[token] != nil }
 
-    /// Lets a task wait for a load that is in flight; false when there is none.
+    /// Adds a task to the key's load; false if none is in flight.
     mutating func join(_ key: ObjectKey, _ task: HintTask) -> Bool {
         guard let token = tokens[key] else { return false }
         loads[token]?.tasks.append(task)
@@ -65,8 +63,9 @@ struct HintLoads: Sendable {
         return true
     }
 
-    /// The token of a load that is about to be started.
+    /// Returns the new load's token.
     mutating func begin(_ key: ObjectKey, _ targets: [NodeNumber], _ tasks: [HintTask]) -> UInt64 {
+        invariant(tokens[key] == nil, "a key has two hint loads in flight")
         lastToken += 1
         tokens[key] = lastToken
         loads[lastToken] = Load(key: key, targets: targets, tasks: tasks)
@@ -80,17 +79,17 @@ struct HintLoads: Sendable {
         tokens[load.key] = nil
         count -= load.tasks.count
         for task in load.tasks { bytes -= task.size }
+        invariant(count >= 0 && bytes >= 0, "more hint tasks left than arrived")
         return (load, token <= staleToken)
     }
 
-    /// The storage had no room for a load: those of its tasks wait on that nobody else would carry
-    /// out.
+    /// Queues an overloaded load for retry, keeping only the tasks without a waiter.
     ///
     /// - Returns: the others, which are refused.
     mutating func postpone(_ token: UInt64) -> (refused: [HintTask], key: ObjectKey)? {
         guard let load = loads[token] else { return nil }
-        let refused = load.tasks.filter(\.hasAsker)
-        loads[token]?.tasks.removeAll(where: \.hasAsker)
+        let refused = load.tasks.filter(\.hasWaiter)
+        loads[token]?.tasks.removeAll(where: \.hasWaiter)
         for task in refused { (count, bytes) = (count - 1, bytes - task.size) }
         if refused.count == load.tasks.count {
             _ = end(token)
@@ -100,14 +99,13 @@ struct HintLoads: Sendable {
         return (refused, load.key)
     }
 
-    /// Takes up to `max` of the postponed loads, which are to be asked for again.
     mutating func takePostponed(max: Int) -> [(token: UInt64, load: Load)] {
         let due = postponed.prefix(max)
         postponed.removeFirst(due.count)
         return due.compactMap { token in loads[token].map { (token, $0) } }
     }
 
-    /// What waits for loads, all of it: whoever brings an answer finds nobody.
+    /// Cancels all loads. Their results are then ignored.
     mutating func takeAll() -> [Load] {
         let all = loads.keys.sorted().compactMap { loads[$0] }
         (tokens, loads, postponed) = ([:], [:], [])
@@ -115,7 +113,7 @@ struct HintLoads: Sendable {
         return all
     }
 
-    /// Whatever is being read may be gone.
+    /// Marks the loads in flight as stale.
     mutating func makeStale() { staleToken = lastToken }
 }
 
@@ -126,7 +124,6 @@ enum HintOutcome: Sendable {
     case refused(StoreRefusal)
 }
 
-/// What the hint store tells its callers.
 enum HintReport: Sendable {
     case finished(WaiterToken, HintOutcome)
     /// A bound has dropped the node's hints of the partition.

@@ -11,14 +11,12 @@ internal import MartletRecords
 /// target has an account per partition, written in the same batch as its hints, so that neither the
 /// bounds nor a start need to read the hints.
 struct HintStore: Sendable {
-    /// Hints that wait for a read of what is stored already; as many as events that wait for
-    /// objects.
+    /// Bounds of waiting tasks, equal to those for object loads.
     private static let tasksMax = 65_536
-    /// Bytes of the records among them, as of the values among those events.
     private static let taskBytesMax = ShardSettings.parkedBytesMax
-    /// Loads that are asked for again in one tick: more would only be refused again.
+    /// Loads retried per tick: more would be rejected again.
     private static let retriesMax = 256
-    /// So often an account is stored that nothing changes: a later run counts on from there.
+    /// How often an unchanged account is stored, so that its age survives a restart.
     private static let ageStoreMs: Int64 = 3_600_000
 
     private(set) var accounts = HintAccounts()
@@ -29,11 +27,11 @@ struct HintStore: Sendable {
     private var loads = HintLoads()
     /// The last batch that removes hints: reads wait until it is written.
     private var dropBatch: UInt64 = 0
-    /// Askers whose hints are stored and not yet as safe as they want, in their order.
-    private var unanswered: [Unanswered] = []
+    /// In order of arrival.
+    private var pendingAcks: [PendingAck] = []
 
     /// A waiter whose hint is stored but not yet safe.
-    private struct Unanswered: Sendable {
+    private struct PendingAck: Sendable {
         let receipt: HintTask.Receipt
         let target: NodeNumber
         let position: Position
@@ -42,27 +40,26 @@ struct HintStore: Sendable {
 
     func isAwaited(load token: UInt64) -> Bool { loads.isAwaited(token) }
 
-    /// Whether there are no hints of the partition, for anybody, nor will be by what waits here.
+    /// Whether the partition has no hints and no waiting task can add one.
     func keepsNothing(of partition: PartitionID) -> Bool {
         accounts.targets(in: partition).isEmpty && loads.count == 0
     }
 
-    /// Whether it is known in memory which hints the key has.
+    /// Whether the key's hints are cached.
     func isKnown(_ key: ObjectKey) -> Bool { cache[key] != nil }
 
-    /// All that hints tell of the key, where that is in memory, and the batch of their last change;
-    /// where that is not, it is written at least.
+    /// The merge of the key's cached hints and the batch of their last change, which for an
+    /// uncached key is the last written batch.
     func object(of key: ObjectKey, _ context: inout ShardContext) -> (Object, batch: UInt64) {
         let known = cache[key] ?? HintCache.KeyHints(batch: context.batches.written)
         return (known.merged(&context), known.batch)
     }
 
-    /// Somebody reads hints to hand them over, or nobody does.
     mutating func watchChanges(_ isWatched: Bool) { changes.watch(isWatched) }
 
     // MARK: Tasks
 
-    /// Carries a task out, once it is known which hints the key has.
+    /// Runs a task once the key's hints are in memory.
     mutating func carryOut(_ task: HintTask, _ key: ObjectKey, _ context: inout ShardContext) {
         let partition = context.routing.partition(of: key)
         guard cache[key] == nil else { return carryOut(task, key, partition, &context) }
@@ -81,13 +78,13 @@ struct HintStore: Sendable {
         _ context: inout ShardContext
     ) {
         let token = loads.begin(key, targets, tasks)
-        ask(for: key, targets, token, &context)
+        requestRead(for: key, targets, token, &context)
     }
 
-    private func ask(
+    private func requestRead(
         for key: ObjectKey, _ targets: [NodeNumber], _ token: UInt64, _ context: inout ShardContext
     ) {
-        // What removes hints must be written before they are looked for.
+        // Deletions must be written before the read.
         let hold = context.batches.left(of: Hold(batch: dropBatch, isDurable: false))
         context.effects.append(
             .read(
@@ -95,11 +92,11 @@ struct HintStore: Sendable {
                 ReadToken(.hints, token), for: nil, after: hold))
     }
 
-    /// Asks again for what the storage had no room for. Called every tick.
+    /// Retries postponed loads. Called every tick.
     mutating func retryLoads(_ context: inout ShardContext) {
         guard !loads.postponed.isEmpty else { return }
         for (token, load) in loads.takePostponed(max: Self.retriesMax) {
-            ask(for: load.key, load.targets, token, &context)
+            requestRead(for: load.key, load.targets, token, &context)
         }
     }
 
@@ -147,8 +144,7 @@ struct HintStore: Sendable {
         guard let hint = try? HintRecord.parseValue(value),
             var object = try? Object(decoding: hint.record)
         else { return nil }
-        // Earlier releases left it behind where they ended between hearing of a flush and dropping
-        // what it covers.
+        // Earlier releases left flushed entries behind if they stopped during a flush.
         let flushStamp = context.routing.flushStamp
         if flushStamp > .zero { object.dropEntries(upTo: flushStamp) }
         let size = HintRecord.key(target, key).count + value.count
@@ -167,8 +163,7 @@ struct HintStore: Sendable {
         }
     }
 
-    /// A task that cannot be carried out. A hint that this node would have kept is lost, and its
-    /// target marked as behind.
+    /// Fails a task. A hint without a waiter is lost, and its target is marked dirty.
     private mutating func abandon(
         _ task: HintTask, _ key: ObjectKey, _ partition: PartitionID,
         _ refusal: StoreRefusal, _ context: inout ShardContext
@@ -203,11 +198,11 @@ struct HintStore: Sendable {
         }
         store(object, record, key, target, partition, &context)
         guard let receipt else { return }
-        // One that its own bound has dropped again is nowhere.
+        // The size bound may have dropped the new hint at once.
         guard accounts.account(target, partition).records > 0 else {
             return abandon(task, key, partition, .overloaded, &context)
         }
-        answer(receipt, key, target, &context)
+        acknowledge(receipt, key, target, &context)
     }
 
     /// Merges an object into the hint for `target` and stores what has changed.
@@ -253,9 +248,9 @@ struct HintStore: Sendable {
         enforceBounds(&context)
     }
 
-    /// Lets the hint count. Where its batch is still open the answer waits for the batch: a later
-    /// hint may yet drop this one in it.
-    private mutating func answer(
+    /// Acknowledges a hint once its batch is safe. Until then a later hint may cause it to be
+    /// dropped.
+    private mutating func acknowledge(
         _ receipt: HintTask.Receipt, _ key: ObjectKey, _ target: NodeNumber,
         _ context: inout ShardContext
     ) {
@@ -267,38 +262,37 @@ struct HintStore: Sendable {
         if injected(.standInCountsEarly), receipt.isLocalWrite { isSafe = true }
         if injected(.hintsBeforeStoring), !receipt.isLocalWrite { isSafe = true }
         guard isSafe else {
-            return unanswered.append(
-                Unanswered(receipt: receipt, target: target, position: key.position, hold: hold))
+            return pendingAcks.append(
+                PendingAck(receipt: receipt, target: target, position: key.position, hold: hold))
         }
         reports.post(.finished(receipt.token, .stored(isDurable: isDurable)), &context)
     }
 
-    /// Hints whose batches are as safe now as whoever asked for them wants.
+    /// Acknowledges the hints whose batches are now safe.
     mutating func answerStored(_ context: inout ShardContext) {
-        guard !unanswered.isEmpty else { return }
-        let all = unanswered
-        unanswered = all.filter { !context.batches.isReached($0.hold) }
+        guard !pendingAcks.isEmpty else { return }
+        let all = pendingAcks
+        pendingAcks = all.filter { !context.batches.isReached($0.hold) }
         for one in all where context.batches.isReached(one.hold) {
             reports.post(
                 .finished(one.receipt.token, .stored(isDurable: one.hold.isDurable)), &context)
         }
     }
 
-    /// Hints that were stored a moment ago are dropped: nobody is to count them.
-    private mutating func refuseUnanswered(
+    /// Refuses the waiters of hints that were dropped before their acknowledgement.
+    private mutating func refusePendingAcks(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
-        guard !unanswered.isEmpty else { return }
+        guard !pendingAcks.isEmpty else { return }
         let positions = context.routing.partitioning.positions(of: partition)
-        let dropped = unanswered.filter { $0.target == target && positions.contains($0.position) }
-        unanswered.removeAll { $0.target == target && positions.contains($0.position) }
+        let dropped = pendingAcks.filter { $0.target == target && positions.contains($0.position) }
+        pendingAcks.removeAll { $0.target == target && positions.contains($0.position) }
         for one in dropped {
             reports.post(.finished(one.receipt.token, .refused(.overloaded)), &context)
         }
     }
 
-    /// The same for the hints of a key as for its object: see `ReplicaStore`. Those for others are
-    /// then taken.
+    /// Like `ReplicaStore.settleStamps`, for hints, so that their targets accept them.
     private mutating func settleStamps(
         of key: ObjectKey, _ partition: PartitionID, _ context: inout ShardContext
     ) {
@@ -334,8 +328,7 @@ struct HintStore: Sendable {
 
     // MARK: Removing
 
-    /// The target has what was read at change `since`: what has not changed since goes. `account`
-    /// is to be kept by the caller.
+    /// Whether a hint that was read at change `since` is unchanged, and so may be deleted.
     func isAsRead(_ key: ObjectKey, of target: NodeNumber, since: UInt64) -> Bool {
         !changes.hasChanged(key, of: target, since: since) && !loads.isLoading(key)
     }
@@ -346,24 +339,23 @@ struct HintStore: Sendable {
             entry.copies.removeAll { $0.target == target }
             entry.batch = number
         }
-        context.batches.noteStore()
         dropBatch = number
-        context.effects.append(.write(.delete(.hints, key: HintRecord.key(target, key))))
+        context.write(.delete(.hints, key: HintRecord.key(target, key)))
     }
 
     // MARK: Accounts and bounds
 
-    /// What the node's storage says of earlier runs. Comes once, before everything else.
+    /// Loads the stored accounts. Call it once, first.
     mutating func start(with records: [HintAccountRecord], _ context: inout ShardContext) {
         if injected(.forgetsHintsAtStart) { return }
         for record in records {
-            // One that cannot be read still says that there may be hints: a delivery finds them.
+            // A corrupt account may still have hints: a delivery finds them.
             let account =
                 (try? HintAccounts.Account(
                     decoding: record.value, now: context.now,
                     ageMsMax: context.settings.hintAgeMsMax / 2))
                 ?? HintAccounts.Account(records: 1, bytes: 0, oldestMs: context.now.monotonicMs)
-            takeOver(account, of: record.target, record.partition, &context)
+            adopt(account, of: record.target, record.partition, &context)
         }
     }
 
@@ -372,14 +364,14 @@ struct HintStore: Sendable {
         for target in earlier.targets {
             for partition in split.earlier.all where !earlier.account(target, partition).isBlank {
                 let name = split.earlier.name(of: partition)
-                takeOver(earlier.account(target, partition), of: target, name, &context)
+                adopt(earlier.account(target, partition), of: target, name, &context)
             }
         }
     }
 
-    /// Takes in an account that is stored under this name. Where its partition was split since,
-    /// any part may have all of its hints: none is passed over then, and delivering sets it right.
-    private mutating func takeOver(
+    /// Adopts a stored account. After a split any part may have all its hints, so each is counted
+    /// in full until delivery corrects it.
+    private mutating func adopt(
         _ account: HintAccounts.Account, of target: NodeNumber, _ name: PartitionName,
         _ context: inout ShardContext
     ) {
@@ -397,7 +389,7 @@ struct HintStore: Sendable {
         context.effects.append(.write(.delete(.hints, key: HintRecord.accountKey(target, name))))
     }
 
-    /// Puts an account into memory and into this pass's batch.
+    /// Updates an account in memory and in the open batch.
     mutating func keep(
         _ account: HintAccounts.Account, of target: NodeNumber, _ partition: PartitionID,
         _ context: inout ShardContext
@@ -409,17 +401,15 @@ struct HintStore: Sendable {
         accounts.update(target, partition, partitions: context.routing.partitioning.count) {
             $0 = account
         }
-        context.batches.noteStore()
         let key = HintRecord.accountKey(target, context.routing.partitioning.name(of: partition))
         if account.isBlank {
-            context.effects.append(.write(.delete(.hints, key: key)))
+            context.write(.delete(.hints, key: key))
         } else {
-            let value = account.encoded(now: context.now)
-            context.effects.append(.write(.put(.hints, key: key, value: value)))
+            context.write(.put(.hints, key: key, value: account.encoded(now: context.now)))
         }
     }
 
-    /// `target` misses something that nobody here will bring it.
+    /// Records that a hint for `target` was lost.
     private mutating func noteLoss(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
@@ -427,7 +417,7 @@ struct HintStore: Sendable {
         markDirty(target, partition, &context)
     }
 
-    /// `target` may miss something that no hint tells of: anti-entropy is to look there.
+    /// `target` may lack writes that have no hint: anti-entropy must compare the partition.
     mutating func markDirty(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
@@ -445,7 +435,7 @@ struct HintStore: Sendable {
         }
     }
 
-    /// The node holds all that this one does of the partition, whatever was dropped before.
+    /// Clears the dirty flag after anti-entropy has found the replicas equal.
     mutating func noteEqual(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
@@ -455,7 +445,7 @@ struct HintStore: Sendable {
         keep(account, of: target, partition, &context)
     }
 
-    /// The same for the bound of age. Called every second.
+    /// Drops hints past the age bound. Called every second.
     mutating func enforceAge(_ context: inout ShardContext) {
         let nowMs = context.now.monotonicMs
         let ageMsMax = Int64(clamping: min(context.settings.hintAgeMsMax, 1 << 50))
@@ -466,7 +456,7 @@ struct HintStore: Sendable {
         keep(stale.account, of: stale.target, stale.partition, &context)
     }
 
-    /// Gives the hints of one partition for one node up and digests the node as behind there.
+    /// Drops a target's hints of one partition and marks it dirty.
     private mutating func drop(
         _ target: NodeNumber, _ partition: PartitionID, _ bound: HintNotice.Bound,
         _ context: inout ShardContext
@@ -476,7 +466,7 @@ struct HintStore: Sendable {
         context.counters.hintRangesDropped += 1
         let dirtySinceMs = account.dirtySinceMs > 0 ? account.dirtySinceMs : context.now.wallMs
         removeAll(target, partition, dirtySinceMs: dirtySinceMs, &context)
-        refuseUnanswered(target, partition, &context)
+        refusePendingAcks(target, partition, &context)
         reports.post(.dropped(target, partition), &context)
         context.effects.append(
             .hintNotice(.dropped(target, partition, records: account.records, past: bound)))
@@ -486,7 +476,7 @@ struct HintStore: Sendable {
         _ target: NodeNumber, _ partition: PartitionID, dirtySinceMs: UInt64,
         _ context: inout ShardContext
     ) {
-        // Which of the keys in memory are concerned is not worth looking for.
+        // Finding the affected cache entries is not worth the cost.
         cache.removeAll()
         loads.makeStale()
         changes.forgetAll()
@@ -498,7 +488,7 @@ struct HintStore: Sendable {
         dropBatch = context.batches.open
     }
 
-    /// What waits to be kept is older than the flush, too.
+    /// Waiting hints also predate the flush.
     private mutating func dropWaiting(_ context: inout ShardContext) {
         for load in loads.takeAll() {
             let partition = context.routing.partition(of: load.key)
@@ -509,7 +499,7 @@ struct HintStore: Sendable {
         }
     }
 
-    /// A flush drops hints as well, and nobody is behind any more.
+    /// A flush drops all hints and dirty flags.
     mutating func dropAll(_ context: inout ShardContext) {
         dropWaiting(&context)
         for target in accounts.targets {

@@ -13,14 +13,13 @@ internal import MartletRecords
 struct Forest: Sendable {
     /// The trees of all keys. They also hold the purge watermarks.
     private(set) var whole: Trees
-    /// None, usually.
+    /// Usually empty.
     private var shared: [Trees] = []
 
     init(_ partitioning: Partitioning, loop: Int, loops: Int) {
         whole = Trees(partitioning, loop: loop, loops: loops)
     }
 
-    /// What a start has found.
     mutating func start(with found: FoundTrees, _ context: inout ShardContext) {
         whole.start(with: found.whole)
         shared = []
@@ -39,8 +38,7 @@ struct Forest: Sendable {
         follow(&context)
     }
 
-    /// Other keys may be kept by other replicas from now on. A log that is not kept up goes with
-    /// the first store that it would miss.
+    /// Follows a change of shares. An obsolete log is deleted before it can miss a write.
     mutating func follow(_ context: inout ShardContext) {
         let shares = context.routing.shares
         for trees in shared where !shares.contains(where: { $0 == trees.share }) {
@@ -62,19 +60,18 @@ struct Forest: Sendable {
             share: share)
     }
 
-    private func trees(of share: KeyShare?) -> Trees? {
-        share == nil ? whole : shared.first { $0.share == share }
+    /// Nil while the tree is unknown.
+    subscript(partition: PartitionID, share: KeyShare?) -> SumTree? {
+        guard share != nil else { return whole[partition] }
+        return shared.indices.first { shared[$0].share == share }.flatMap { shared[$0][partition] }
     }
-
-    /// The tree of those keys of the partition; nil as long as it is not known.
-    subscript(partition: PartitionID, share: KeyShare?) -> SumTree? { trees(of: share)?[partition] }
 
     /// See `Trees.estimate`.
     func estimate(of partition: PartitionID, _ share: KeyShare?) -> SumTree {
-        (trees(of: share) ?? whole).estimate(of: partition)
+        (shared.first { $0.share == share } ?? whole).estimate(of: partition)
     }
 
-    /// From when to when the partition was read for all its trees: see `Trees.scrubbedNs`.
+    /// The span of the last scrubs of all the partition's trees: see `Trees.scrubbedNs`.
     func scrubbedNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
         shared.reduce(whole.scrubbedNs(partition)) { all, trees in
             guard let all, let one = trees.scrubbedNs(partition) else { return nil }
@@ -82,9 +79,8 @@ struct Forest: Sendable {
         }
     }
 
-    // MARK: What all of them are told: see `Trees`
+    // MARK: Updates of all trees
 
-    /// Does the same to all.
     mutating func each(_ body: (inout Trees) -> Void) {
         body(&whole)
         for index in shared.indices { body(&shared[index]) }
@@ -113,12 +109,12 @@ struct Forest: Sendable {
         whole.resetWatermark(of: partition)
     }
 
-    /// The partition holds what `tree` speaks of; which share has what is to be counted.
+    /// Sets the tree of all keys. The per-share trees must be recounted, unless it is empty.
     mutating func set(_ tree: SumTree, of partition: PartitionID) {
         each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }
     }
 
-    /// Takes in the result of a scan, if it is for a count.
+    /// Handles a scan result if it belongs to a recount.
     mutating func finishScan(_ token: UInt64, _ outcome: ScanOutcome, _ context: inout ShardContext)
         -> [TreeFinding]
     {
@@ -133,7 +129,7 @@ struct Forest: Sendable {
 }
 
 extension [Record] {
-    /// Those of the share's keys; all for nil.
+    /// The records in the share; all for nil.
     func filter(by share: KeyShare?) -> [Record] {
         guard let share else { return self }
         return filter { record in

@@ -13,21 +13,21 @@ internal import MartletRecords
 /// directly.
 struct Recount: Sendable {
     private static let chunkBytesMax = 256 << 10
-    private static let restNs: UInt64 = 1_000_000_000
-    /// What may be noted while a chunk is read.
+    private static let retryDelayNs: UInt64 = 1_000_000_000
+    /// Writes that can be remembered during one scan.
     private static let storedMax = 16_384
 
     let partition: PartitionID
-    /// Of the segments that are counted: see `Segments`.
+    /// See `Segments`.
     let scale: Int
-    /// The tree that is made, where there is another one until it is done.
+    /// The refined tree that is being built to replace the current one.
     private(set) var finer: SumTree?
-    /// The segment that is being counted, and what was found of it so far.
+    /// The current segment and its sum so far.
     private var segment = 0
     private var sum = KeySum.zero
-    /// Where to read on.
+    /// Where the next scan starts.
     private var from: [UInt8]
-    /// Marks of what was stored since the request, by the records' names.
+    /// Digests written since the scan began, by record name.
     private var stored: [[UInt8]: KeyMark] = [:]
     private(set) var token: UInt64?
     /// Whether a store has subtracted a digest from what was counted so far. That is wrong if the
@@ -49,7 +49,7 @@ struct Recount: Sendable {
         let segment = Segments.index(of: position, partitioning, scale: scale)
         if old != .none, name.lexicographicallyPrecedes(from) { hasSubtracted = true }
         guard segment >= self.segment else {
-            // Counted before: the tree that there is has it.
+            // The segment is already counted, and the current tree has the change.
             if injected(.finerTreesMissStores), new != .none { return }
             let count = Segments.count(of: partitioning, scale: scale)
             finer?.replace(old, with: new, in: segment, of: count)
@@ -59,22 +59,23 @@ struct Recount: Sendable {
             sum.replace(old, with: new)
         } else if token != nil {
             stored[name] = new
-            // The disk stalls: what it says in the end comes too late.
+            // The disk has stalled: abandon the scan.
             if stored.count > Self.storedMax { forget() }
         }
     }
 
     mutating func read(_ last: Position, _ scans: inout RangeScans, _ context: inout ShardContext) {
+        invariant(token == nil, "a recount has two scans in flight")
         let limits = ScanLimits(
             entriesMax: context.settings.countedMax, bytesMax: Self.chunkBytesMax)
         context.pacer.spend(RangeScans.advanceCost)
         token = scans.begin(from: from, to: RecordKey.end(of: last), limits, &context)
     }
 
-    /// What was asked for cannot be had now.
+    /// Abandons a failed scan and delays the retry.
     mutating func rest(_ nowNs: UInt64) {
         forget()
-        restUntilNs = nowNs + Self.restNs
+        restUntilNs = nowNs + Self.retryDelayNs
     }
 
     private mutating func forget() {
@@ -82,11 +83,11 @@ struct Recount: Sendable {
         stored = [:]
     }
 
-    /// Whether nothing was found so far, nor stored meanwhile.
+    /// Whether nothing has been found or written so far.
     var isEmpty: Bool { segment == 0 && sum == .zero && stored.isEmpty }
 
-    /// - Parameter set: gets each segment that is counted, but for those of a finer tree.
-    /// - Returns: those that cannot be read, and whether any speaks of members that are gone.
+    /// - Parameter set: receives each completed segment, unless the tree is being refined.
+    /// - Returns: the corrupt records, and whether any context names a departed member.
     mutating func count(
         _ records: [Record], _ next: [UInt8]?, _ routing: Routing, _ set: (Int, KeySum) -> Void
     ) -> (damaged: [Record], hasDeparted: Bool) {
@@ -97,7 +98,7 @@ struct Recount: Sendable {
             next.map { name.lexicographicallyPrecedes($0) } ?? true
         }.sorted { $0.key.lexicographicallyPrecedes($1.key) }
         for record in records where stored[record.key] == nil {
-            // Every record is a head: one that is no object is corrupt.
+            // Every record is a head, so one that does not decode is corrupt.
             guard let object = try? Object(decoding: record.value) else {
                 damaged.append(record)
                 continue
@@ -110,7 +111,7 @@ struct Recount: Sendable {
             next.map {
                 Segments.index(of: RecordKey.position(of: $0), partitioning, scale: scale)
             } ?? each
-        // What was read lies from this segment on up to where the next chunk begins.
+        // The chunk spans from the current segment to the start of the next chunk.
         var sums = Array(repeating: KeySum.zero, count: end - segment + 1)
         sums[0] = sum
         for (name, mark) in found {

@@ -10,22 +10,22 @@ internal import MartletRecords
 /// Each batch includes the leaves that its writes have changed, so trees and data survive or are
 /// lost together. The log is checkpointed now and then, one partition per pass.
 struct Trees: Sendable {
-    /// A start has read less than this in no time; what a pass adds by summing up is one tree.
+    /// A log this small loads quickly at startup, and needs no checkpoint.
     private static let logBytesMax = 2 << 20
-    /// How much finer leaves become at once: eight for each.
+    /// A refinement splits each leaf into eight.
     private static let scaleStep = 3
-    /// Partitions looked at in one tick, whether their leaves have too many keys.
+    /// Partitions checked for refinement per tick.
     private static let partitionsPerTick = 2
-    /// After a first suspicion; then twice as long each time, up to this part of a scrub's period.
-    private static let trustNs: UInt64 = 10_000_000_000
-    private static let trustPart: UInt64 = 32
-    /// Bounds of a run of segments with tombstones: its leaves, and keys between two of them.
+    /// The backoff between suspicions doubles, up to this fraction of the scrub period.
+    private static let backoffNsMin: UInt64 = 10_000_000_000
+    private static let backoffDivisor: UInt64 = 32
+    /// Bounds of a tombstone scan: its leaves, and the keys between two leaves with tombstones.
     private static let runLeavesMax = 1024
     private static let betweenMax = 64
-    /// Numbers below are those of what a start writes.
+    /// Lower log numbers are reserved for startup.
     static let numbersStart: UInt64 = 1 << 20
 
-    /// The keys that they speak of; nil for all that are stored.
+    /// Nil for all stored keys.
     let share: KeyShare?
     /// By partition.
     private var trees: [SumTree] = []
@@ -41,34 +41,31 @@ struct Trees: Sendable {
     private var moved: [PartitionID] = []
     private var lastNumber = Self.numbersStart
     private var loggedBytes = 0
-    /// While the log is summed up: which of `own` is next, where the new log begins, and what
-    /// was written so far.
-    private var summary: (next: Int, from: UInt64, bytes: Int)?
-    /// What all trees take as they were written last: they are not written again before as much has
-    /// changed.
-    private var summaryBytes = 0
+    /// The running checkpoint: the next index of `own`, its first log number, and its size so far.
+    private var checkpoint: (next: Int, from: UInt64, bytes: Int)?
+    /// The size of the last checkpoint. The next waits until as much has been logged.
+    private var checkpointBytes = 0
     private(set) var recount: Recount?
     /// Whether a record was repaired that the running count may have read already.
     private var mustRecount = false
     /// What counting has found, until `Forest.finishScan` takes it.
     var findings: [TreeFinding] = []
     private var uncounted: [PartitionID] = []
-    /// Which of `own` is scrubbed next, and when.
+    /// The index in `own` and the time of the next scrub.
     private var nextScrub: (place: Int, atNs: UInt64) = (0, 0)
-    /// Whose leaves are looked at next, likewise.
-    private var nextLook = 0
-    /// Partitions that differ elsewhere, it may be by their trees and not by their keys.
+    /// An index in `own`.
+    private var nextRefinement = 0
+    /// Partitions whose difference from a replica may be due to a wrong tree.
     private var suspected: [PartitionID] = []
     /// How long a partition is not suspected again. Looked up and never iterated.
-    private var trusts: [PartitionID: (untilNs: UInt64, restNs: UInt64)] = [:]
-    /// Partitions in which the disk has corrupt blocks, and that were not read since.
+    private var backoffs: [PartitionID: (untilNs: UInt64, restNs: UInt64)] = [:]
+    /// Partitions with corrupt blocks that have not been scrubbed yet.
     private var damaged: [PartitionID] = []
-    /// Since when the one that is counted has been, where it is one of these.
-    private var lookingSinceNs: UInt64?
-    /// From when to when such partitions were read last. Looked up and never iterated.
-    private var lookedOver: [PartitionID: ClosedRange<UInt64>] = [:]
-    /// Partitions into which records are put past the loop: nothing can be counted there meanwhile.
-    /// Looked up and never iterated.
+    /// When the running recount began, if it is for one of those.
+    private var scrubStartNs: UInt64?
+    /// The span of each partition's last such scrub. Looked up and never iterated.
+    private var lastScrubs: [PartitionID: ClosedRange<UInt64>] = [:]
+    /// Partitions that are being ingested off the loop, and cannot be counted. Never iterated.
     private var sealed: Set<PartitionID> = []
 
     init(_ partitioning: Partitioning, loop: Int, loops: Int, share: KeyShare? = nil) {
@@ -79,13 +76,12 @@ struct Trees: Sendable {
         trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
     }
 
-    /// What a start has found.
     mutating func start(with found: [SumTree]) {
         for partition in own { trees[partition.index] = found[partition.index] }
         uncounted = own.filter { !trees[$0.index].isKnown }
     }
 
-    /// These are new, and there is no log of them: all is counted, unless it is known to be empty.
+    /// Starts trees that have no log. Every partition not known to be empty must be counted.
     mutating func start(beside all: Trees) {
         start(with: all.trees.map { SumTree(isKnown: $0.isKnown && $0.total.count == 0) })
         sealed = all.sealed
@@ -93,14 +89,14 @@ struct Trees: Sendable {
         whole = own
     }
 
-    /// What deletes the log.
+    /// The change that deletes the log.
     var deletion: WriteBatch.Change { .deleteRange(.trees, from: key(0), to: key(.max)) }
 
     private func key(_ number: UInt64) -> [UInt8] {
         TreeLog.key(loop: loop, number, share: share?.id)
     }
 
-    /// The log stays as it is: a start splits what it finds in the same way.
+    /// The log is unchanged: startup splits the trees that it loads in the same way.
     mutating func split(_ split: Split) {
         touched = touched.map { partition, leaf in
             let each = Segments.count(of: split.finer, scale: trees[partition.index].scale)
@@ -112,17 +108,17 @@ struct Trees: Sendable {
             return parts
         }
         partitioning = split.finer
-        if let partition = recount?.partition, lookingSinceNs != nil { scrub(partition) }
-        (recount, mustRecount, summary) = (nil, false, nil)
+        if let partition = recount?.partition, scrubStartNs != nil { scrub(partition) }
+        (recount, mustRecount, checkpoint) = (nil, false, nil)
         (own, whole, moved) = (split.parts(of: own), split.parts(of: whole), split.parts(of: moved))
         (uncounted, damaged) = (split.parts(of: uncounted), split.parts(of: damaged))
         suspected = split.parts(of: suspected)
         sealed = Set(split.parts(of: Array(sealed)))
-        (trusts, lookedOver) = (split.handDown(trusts), split.handDown(lookedOver))
+        (backoffs, lastScrubs) = (split.handDown(backoffs), split.handDown(lastScrubs))
         nextScrub.place *= split.partCount
     }
 
-    /// The partition's tree; nil as long as it is not known.
+    /// Nil while the tree is unknown.
     subscript(partition: PartitionID) -> SumTree? {
         trees[partition.index].isKnown ? trees[partition.index] : nil
     }
@@ -132,11 +128,10 @@ struct Trees: Sendable {
         trees[partition.index].isKnown && trees[partition.index].total.values == 0
     }
 
-    /// The tree, whether it is known or not: good enough to tell where there are many keys.
+    /// The tree even if it is unknown: good enough to estimate where the keys are.
     func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
 
-    /// The next segments of the partition that have tombstones, from a record key on, as a range
-    /// of record keys; nil where there are none.
+    /// The next range of segments with tombstones, starting at a record key; nil if there is none.
     func tombstones(of partition: PartitionID, from: [UInt8]) -> KeyRange? {
         let last = partitioning.positions(of: partition).upperBound
         guard let tree = self[partition], !tree.leaves.isEmpty,
@@ -146,7 +141,7 @@ struct Trees: Sendable {
             of: RecordKey.position(of: from), partitioning, scale: tree.scale)
         let leaves = tree.leaves[first...]
         guard let start = leaves.firstIndex(where: { $0.tombstones > 0 }) else { return nil }
-        // To read a few keys in between is cheaper than to begin another scan.
+        // Reading a few keys in between is cheaper than another scan.
         var (end, between) = (start + 1, 0)
         for leaf in end..<min(leaves.endIndex, start + Self.runLeavesMax) {
             if leaves[leaf].tombstones > 0 {
@@ -168,12 +163,12 @@ struct Trees: Sendable {
             at: Segments.start(of: leaf, partition, partitioning, scale: scale))
     }
 
-    /// Of deleted and expired keys, as far as trees are known.
+    /// Deleted and expired keys, according to the trees.
     var tombstoneCount: Int {
         trees.reduce(0) { $0 + Int($1.total.tombstones) }
     }
 
-    /// Partitions of this shard that have records, as far as is known, ascending.
+    /// Partitions of this shard that have or may have records, ascending.
     var inUse: [PartitionID] {
         own.filter { !trees[$0.index].isKnown || trees[$0.index].total.count > 0 }
     }
@@ -205,7 +200,7 @@ struct Trees: Sendable {
     /// See `SumTree.cutMs`.
     func watermarkMs(of partition: PartitionID) -> UInt64 { trees[partition.index].cutMs }
 
-    /// Tombstones of the partition are purged in this pass's batch. Returns whether that is news.
+    /// Returns whether the watermark has advanced.
     mutating func advanceWatermark(of partition: PartitionID, to cutMs: UInt64) -> Bool {
         guard cutMs > trees[partition.index].cutMs else { return false }
         trees[partition.index].cutMs = cutMs
@@ -229,37 +224,37 @@ struct Trees: Sendable {
             trees[partition.index].isKnown = false
             whole.append(partition)
         }
-        // One that is in flight goes on, and is followed by another: with many corrupt records it
-        // would never come to an end.
+        // A running recount finishes before the next starts. Otherwise many corrupt records would
+        // restart it forever.
         if recount?.partition == partition { mustRecount = true }
         if !uncounted.contains(partition) { uncounted.append(partition) }
     }
 
-    /// The tree may not be what the disk holds: the partition is scrubbed before it is its turn.
-    /// Less and less often, since a key that is written to all the time differs as well.
+    /// Schedules an early scrub, since the tree may not match the disk. Backs off, because a
+    /// constantly written key also looks like a difference.
     mutating func suspect(_ partition: PartitionID, _ context: ShardContext) {
         let nowNs = context.now.monotonicNs
-        let trust = trusts[partition] ?? (untilNs: 0, restNs: Self.trustNs)
+        let backoff = backoffs[partition] ?? (untilNs: 0, restNs: Self.backoffNsMin)
         // It was suspected recently.
-        guard trust.untilNs <= nowNs, !suspected.contains(partition) else { return }
+        guard backoff.untilNs <= nowNs, !suspected.contains(partition) else { return }
         suspected.append(partition)
-        let restNsMax = max(Self.trustNs, context.settings.scrubPeriodNs / Self.trustPart)
-        trusts[partition] = (nowNs + trust.restNs, min(2 * trust.restNs, restNsMax))
+        let restNsMax = max(Self.backoffNsMin, context.settings.scrubPeriodNs / Self.backoffDivisor)
+        backoffs[partition] = (nowNs + backoff.restNs, min(2 * backoff.restNs, restNsMax))
     }
 
-    /// The disk has corrupt blocks of the partition: it is read as soon as may be.
+    /// Schedules an immediate scrub of a partition with corrupt blocks.
     mutating func scrub(_ partition: PartitionID) {
         if !damaged.contains(partition) { damaged.append(partition) }
     }
 
-    var isScrubbing: Bool { !damaged.isEmpty || lookingSinceNs != nil }
+    var isScrubbing: Bool { !damaged.isEmpty || scrubStartNs != nil }
 
     /// When the last scrub began and ended; nil if there was none, or the tree is unknown again.
     func scrubbedNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
-        trees[partition.index].isKnown ? lookedOver[partition] : nil
+        trees[partition.index].isKnown ? lastScrubs[partition] : nil
     }
 
-    /// All that is stored is deleted in this pass's batch.
+    /// Call when the open batch deletes all data.
     mutating func dropAll() {
         trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
         touched = []
@@ -271,7 +266,7 @@ struct Trees: Sendable {
         whole = own
     }
 
-    /// The same of one partition.
+    /// Call when the open batch deletes the partition.
     mutating func drop(_ partition: PartitionID) {
         trees[partition.index] = SumTree(isKnown: true)
         touched.removeAll { $0.partition == partition }
@@ -282,15 +277,14 @@ struct Trees: Sendable {
         whole.append(partition)
     }
 
-    /// Records will be put into the partition that nobody here is told of: until `set`, or `drop`,
-    /// it has no tree.
+    /// Leaves the partition without a tree during bulk ingestion, until `set` or `drop`.
     mutating func seal(_ partition: PartitionID) {
         drop(partition)
         trees[partition.index].isKnown = false
         sealed.insert(partition)
     }
 
-    /// This is what a sealed partition holds; nil: it is to be counted.
+    /// Sets a sealed partition's tree; nil schedules a recount.
     mutating func set(_ tree: SumTree?, of partition: PartitionID) {
         drop(partition)
         trees[partition.index] = tree ?? SumTree(isKnown: false)
@@ -299,7 +293,7 @@ struct Trees: Sendable {
 
     // MARK: The log
 
-    /// Adds to the batch that is about to be closed what its stores have changed here.
+    /// Logs the changed trees and leaves in the closing batch.
     mutating func close(into add: (WriteBatch.Change) -> Void) {
         guard !touched.isEmpty || !whole.isEmpty || !moved.isEmpty else { return }
         var value: [UInt8] = []
@@ -322,26 +316,28 @@ struct Trees: Sendable {
         }
         lastNumber += 1
         loggedBytes += value.count
-        if summary == nil, loggedBytes > max(Self.logBytesMax, summaryBytes) {
-            summary = (0, lastNumber, 0)
+        if checkpoint == nil, loggedBytes > max(Self.logBytesMax, checkpointBytes) {
+            checkpoint = (0, lastNumber, 0)
         }
-        sumUp(into: &value, add)
+        continueCheckpoint(into: &value, add)
         add(.put(.trees, key: key(lastNumber), value: value))
     }
 
-    /// Writes the next tree again, and after the last one drops what came before all of them.
-    private mutating func sumUp(into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void) {
-        guard let (next, from, bytes) = summary else { return }
+    /// Logs the next whole tree. After the last one, deletes the log before the checkpoint.
+    private mutating func continueCheckpoint(
+        into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void
+    ) {
+        guard let (next, from, bytes) = checkpoint else { return }
         guard next < own.count else {
             add(.deleteRange(.trees, from: key(0), to: key(from)))
-            summary = nil
-            summaryBytes = bytes
+            checkpoint = nil
+            checkpointBytes = bytes
             loggedBytes = 0
             return
         }
         let size = value.count
         append(own[next], to: &value)
-        summary = (next + 1, from, bytes + value.count - size)
+        checkpoint = (next + 1, from, bytes + value.count - size)
     }
 
     private func append(_ partition: PartitionID, to value: inout [UInt8]) {
@@ -350,17 +346,17 @@ struct Trees: Sendable {
 
     // MARK: Counting
 
-    /// Goes on counting a partition whose tree is not known, as far as background work may.
+    /// Starts or continues a recount, as far as the pacer allows.
     mutating func tick(
         _ wakeNs: inout UInt64, _ scans: inout RangeScans, _ context: inout ShardContext
     ) {
         if recount == nil {
-            lookingSinceNs = nil
+            scrubStartNs = nil
             if let next = uncounted.first {
                 recount = makeRecount(of: next)
             } else if let next = damaged.popLast() {
                 recount = makeRecount(of: next)
-                lookingSinceNs = context.now.monotonicNs
+                scrubStartNs = context.now.monotonicNs
             } else if let (next, scale) = nextToRefine(context) {
                 recount = makeRecount(of: next, scale: scale)
             } else if let next = suspected.popLast() ?? nextToScrub(context) {
@@ -376,33 +372,31 @@ struct Trees: Sendable {
         recount?.read(partitioning.positions(of: partition).upperBound, &scans, &context)
     }
 
-    /// - Parameter scale: of the tree that is to replace the one there is.
+    /// - Parameter scale: that of a refined tree to build.
     private func makeRecount(of partition: PartitionID, scale: Int? = nil) -> Recount {
         Recount(
             partition, from: RecordKey.first(at: partitioning.positions(of: partition).lowerBound),
             scale: scale ?? trees[partition.index].scale, isFiner: scale != nil)
     }
 
-    /// A partition whose leaves have so many keys each that to compare a few of them means to read
-    /// most others, and the scale that it is to have.
+    /// A partition with too many keys per leaf for efficient comparison, and its new scale.
     private mutating func nextToRefine(_ context: ShardContext) -> (PartitionID, scale: Int)? {
         let scaleMax = min(context.settings.treeScaleMax, Segments.scaleMax(of: partitioning))
         guard scaleMax > 0, !own.isEmpty else { return nil }
         for _ in 0..<Self.partitionsPerTick {
-            nextLook = (nextLook + 1) % own.count
-            let tree = trees[own[nextLook].index]
+            nextRefinement = (nextRefinement + 1) % own.count
+            let tree = trees[own[nextRefinement].index]
             let leaves = Segments.count(of: partitioning, scale: tree.scale)
             guard tree.isKnown, tree.scale < scaleMax,
                 Int(tree.total.count) > leaves * context.settings.leafKeysMax
             else { continue }
             let scale = min(tree.scale + Self.scaleStep, scaleMax)
-            return (own[nextLook], scale)
+            return (own[nextRefinement], scale)
         }
         return nil
     }
 
-    /// Partitions whose trees are known are scrubbed as well, evenly over a period: what the
-    /// disk has lost, or changed, shows by then.
+    /// Scrubs known trees evenly over the period, to detect what the disk has lost or changed.
     private mutating func nextToScrub(_ context: ShardContext) -> PartitionID? {
         let nowNs = context.now.monotonicNs
         guard !own.isEmpty else { return nil }
@@ -419,7 +413,7 @@ struct Trees: Sendable {
         return own[next]
     }
 
-    /// Takes in what was read for counting; false where it was not for that.
+    /// Handles a scan result; false if it is not for this recount.
     mutating func finishScan(
         _ token: UInt64, _ outcome: ScanOutcome, _ context: inout ShardContext
     ) -> Bool {
@@ -432,7 +426,7 @@ struct Trees: Sendable {
         let records = found.filter(by: share)
         let isOver = next == nil
         let wasKnown = trees[partition.index].isKnown
-        // Thousands of leaves would be held against nothing.
+        // Skip comparing thousands of leaves of an empty partition.
         let isEmpty =
             isOver && records.isEmpty && trees[partition.index].leaves.isEmpty
             && recount?.isEmpty ?? false
@@ -447,8 +441,8 @@ struct Trees: Sendable {
         }
         guard isOver else { return true }
         recount = nil
-        if let sinceNs = lookingSinceNs {
-            lookedOver[partition] = sinceNs...max(sinceNs, context.now.monotonicNs)
+        if let sinceNs = scrubStartNs {
+            lastScrubs[partition] = sinceNs...max(sinceNs, context.now.monotonicNs)
             findings.append(.scrubbed(partition))
         }
         if var finer, wasKnown, !mustRecount {
@@ -470,8 +464,7 @@ struct Trees: Sendable {
         return true
     }
 
-    /// Makes the leaves what was read; returns whether the tree spoke of something that is not
-    /// there.
+    /// Corrects the leaves from the records. Returns whether the tree had counted missing ones.
     private mutating func count(
         _ records: [Record], _ next: [UInt8]?, of partition: PartitionID,
         _ context: inout ShardContext

@@ -13,30 +13,28 @@ internal import MartletReplication
 /// companion follows, which is written to but not read. Places from `holders` on are the fallbacks,
 /// in order.
 final class ReplicaSet: Sendable {
-    /// More fallbacks are never asked for one write: as many as it can have primaries.
+    /// One write never needs more fallbacks than it can have primaries.
     private static let fallbacksMax = PlaceSet.placesMax / 2
 
     /// Under the partitioning at that time. Use `positions` across a split.
     let partition: PartitionID
     let positions: ClosedRange<Position>
-    /// What a replica goes by that is asked for one of the keys.
+    /// Sent with each request, for the epoch fence.
     let view: PlacementView
     let primaries: Int
     /// The primaries, and a companion where there is one.
     let holders: Int
     /// By place.
     let nodes: [NodeNumber]
-    /// The place of this node, by which it coordinates; nil where it has none.
+    /// This node's place as a coordinator; nil if it has none.
     let own: Int?
-    /// Whether this node keeps the keys, be it as a primary or as a companion.
+    /// Whether this node is a primary or the companion.
     let isStoredHere: Bool
     /// See `UnverifiedPartitions`.
     let isUnverified: Bool
-    /// The places that are not among the replicas which others read from, while some do that; nil
-    /// where all read from the same.
+    /// During a move, the places missing from the other read set; otherwise nil.
     let absentFromOther: PlaceSet?
-    /// Whether the companion gives the keys up: who says that it does not keep them has heard that
-    /// nobody reads there any more.
+    /// Whether the companion is leaving. If it disowns the keys, it knows that nobody reads there.
     let isCompanionLeaving: Bool
     /// Reads ask no fallback from this place on.
     private let readableEnd: Int
@@ -90,7 +88,6 @@ final class ReplicaSet: Sendable {
 
     func primaryPlace(of node: NodeNumber) -> Int? { place(of: node, below: primaries) }
 
-    /// The place of whoever a write is sent to.
     func holderPlace(of node: NodeNumber) -> Int? { place(of: node, below: holders) }
 
     private func place(of node: NodeNumber, below end: Int) -> Int? {
@@ -102,21 +99,19 @@ final class ReplicaSet: Sendable {
         return nil
     }
 
-    /// The place of whoever a read may have asked.
     func readPlace(of node: NodeNumber) -> Int? {
         primaryPlace(of: node) ?? nodes[readableFallbacks].firstIndex(of: node)
     }
 
-    /// The places of those that others read from, while some do that; nil where all read from the
-    /// same.
+    /// During a move, the places of the other read set; otherwise nil.
     var nextPrimaries: PlaceSet? {
         absentFromOther.map { PlaceSet(first: holders).subtracting($0) }
     }
 
-    /// How many of the places make the replicas that others read from.
+    /// The size of the other read set.
     var otherPrimaries: Int { nextPrimaries?.count ?? primaries }
 
-    /// What a write needs beside its numbers among the primaries; nil where all read from these.
+    /// The additional quorum that a write needs during a move; otherwise nil.
     func succession(
         _ requirement: (_ primaries: Int) -> WriteQuorum.Requirement
     ) -> WriteQuorum.Succession? {

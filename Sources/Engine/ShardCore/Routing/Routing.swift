@@ -17,23 +17,24 @@ struct Routing: Sendable {
     /// See `Topology.departed`. Looked up and never iterated.
     private(set) var departed: Set<NodeNumber>
     private var table: PlacementTable
-    /// How many nodes it names.
+    /// The number of nodes in `table`.
     private var placedCount: Int
-    /// Partitions on their way to other replicas. Ascending.
+    /// Moving partitions, ascending.
     private(set) var transfers: [Transfer]
     private(set) var isPaused: Bool
     private var tiers: Tiers
     /// Whether some keys may be kept by fewer nodes than their partition has.
     private(set) var isTiered = false
-    /// What is kept at each place of a partition; empty where all is at all.
+    /// The share of keys stored at each place; empty if every replica stores all keys.
     private var sharesByPlace: [KeyShare?] = []
     /// See `Topology.fences`.
     private var fences: [UInt64]
+    /// By place: see `depth(of:with:)`.
+    private var depths: [Int] = []
     private var splitEpoch: UInt64
-    /// By partition; made when they are first asked for, since to look for fallbacks takes
-    /// microseconds.
+    /// By partition. Built lazily, since finding fallbacks takes microseconds.
     private var sets: [ReplicaSet?]
-    /// The same of keys that have fewer replicas. Looked up and never iterated.
+    /// The sets of keys with fewer replicas. Looked up and never iterated.
     private var narrowSets: [NarrowKeys: ReplicaSet] = [:]
     /// Changed directly only in ways that leave `UnverifiedPartitions.withholds` as it is.
     var unverified = UnverifiedPartitions()
@@ -41,7 +42,7 @@ struct Routing: Sendable {
     private var lost: [NodeNumber]
     /// By node number: whether a connection to it is open.
     private var isLinked: [Bool] = []
-    /// By node number: what the failure detector says; alive where it has said nothing.
+    /// By node number: the failure detector's verdict; alive by default.
     private var verdicts: [Liveness] = []
 
     init(node: NodeNumber, _ topology: Topology) {
@@ -75,6 +76,9 @@ struct Routing: Sendable {
         let stored = tiers.stored
         sharesByPlace =
             stored.least < table.replicaCount ? (0..<table.replicaCount).map(stored.share) : []
+        depths = sharesByPlace.enumerated().map { [sharesByPlace] place, share in
+            sharesByPlace.firstIndex(of: share) ?? place
+        }
     }
 
     /// What a new topology changes, and so which requests it interrupts.
@@ -83,21 +87,20 @@ struct Routing: Sendable {
         let isFlush: Bool
         let isEmpty: Bool
         fileprivate let partitioning: Partitioning
-        /// By partition: whether others hold it from now on, or what it held is dropped.
+        /// By partition: whether its replicas change or its data is dropped.
         fileprivate let partitions: [Bool]
-        /// Whether partitions are, or were, on their way to other replicas.
+        /// Whether partitions are moving, before or after the change.
         var isMove = false
-        /// Partitions of which this node has kept the keys, and does no more. Ascending.
+        /// Partitions that this node stops storing, ascending.
         var given: [PartitionID] = []
-        /// Partitions whose keys this node is to keep, and did not. Ascending.
+        /// Partitions that this node starts storing, ascending.
         var taken: [PartitionID] = []
         /// Partitions that this node still stores, and of which it may have ceased to coordinate
         /// some keys. The change does not concern them otherwise.
         var demoted: [PartitionID] = []
-        /// Whether it is to keep more keys of a partition that it has, or fewer.
+        /// Whether this node stores more, or fewer, keys of a partition that it keeps.
         var widens = false
         var narrows = false
-        /// Whether somebody is no member any more.
         var hasDepartures = false
 
         func concerns(_ partition: PartitionID) -> Bool { partitions[partition.index] }
@@ -106,7 +109,7 @@ struct Routing: Sendable {
             concerns(partitioning.partition(of: position))
         }
 
-        /// The set may be of before a split.
+        /// The set may predate a split.
         func concerns(_ replicas: ReplicaSet) -> Bool {
             partitioning.partitions(of: replicas.positions).contains(where: concerns)
         }
@@ -134,7 +137,7 @@ struct Routing: Sendable {
     mutating func adopt(_ topology: Topology) -> Change {
         let stamp = Timestamp(rawValue: topology.flushStamp)
         let after = topology.placement
-        // Where it is moved in steps, what was begun by the last of them goes on.
+        // Requests continue across the stages of a move that raise no fence.
         var isChanged = topology.fences.map { $0 > epoch }
         let given = transfers.map(\.partition).filter {
             var next = topology.holders(of: $0)
@@ -151,9 +154,7 @@ struct Routing: Sendable {
         }
         let demoted = topology.transfers.filter { next in
             guard !isChanged[next.partition.index], next != transfer(of: next.partition),
-                let place = table.replicas(of: next.partition).enumerated().first(where: {
-                    $0.element == node
-                })?.offset
+                let place = Array(table.replicas(of: next.partition)).firstIndex(of: node)
             else { return false }
             return next.leaver == node
                 || !after.replicas(of: next.partition).prefix(place + 1).contains(node)
@@ -171,7 +172,7 @@ struct Routing: Sendable {
         transfers = topology.transfers
         isPaused = topology.plan?.state == .paused
         fences = topology.fences
-        // Whoever is a fallback may be another one where the primaries are the same.
+        // Fallbacks may change even where the primaries do not.
         sets = Array(repeating: nil, count: fences.count)
         epoch = topology.epoch
         flushStamp = stamp
@@ -183,14 +184,13 @@ struct Routing: Sendable {
         return change
     }
 
-    /// As if all partitions had been given to others.
+    /// A change that affects every partition.
     var wholeChange: Change {
         Change(
             isFlush: false, isEmpty: false, partitioning: partitioning,
             partitions: Array(repeating: true, count: partitioning.count))
     }
 
-    /// The same for some partitions.
     func change(of partitions: [PartitionID]) -> Change {
         var concerned = Array(repeating: false, count: partitioning.count)
         for partition in partitions { concerned[partition.index] = true }
@@ -246,22 +246,22 @@ struct Routing: Sendable {
         Holding(row: table.replicas(of: partition), transfer(of: partition), tiers)
     }
 
-    /// All that some replica keeps of a partition, short of all its keys.
+    /// The distinct partial shares that replicas store.
     var shares: [KeyShare] {
         sharesByPlace.compactMap(\.self).reduce(into: []) { if $0.last != $1 { $0.append($1) } }
     }
 
-    /// The keys of the partition that this node and `peer` both keep, or get; nil for all.
+    /// The keys of the partition that both this node and `peer` store or receive; nil for all.
     func share(of partition: PartitionID, with peer: NodeNumber) -> KeyShare? {
         sharesByPlace.isEmpty ? nil : sharesByPlace[depth(of: partition, with: peer)]
     }
 
-    /// The first place at which no more is kept than that: the lower, the more both have in common.
+    /// The first place with the share that both nodes store. Lower means more keys in common.
     func depth(of partition: PartitionID, with peer: NodeNumber) -> Int {
         guard !sharesByPlace.isEmpty else { return 0 }
         let holding = holding(of: partition)
         let place = max(holding.place(of: node) ?? 0, holding.place(of: peer) ?? 0)
-        return sharesByPlace.firstIndex(of: sharesByPlace[place]) ?? place
+        return depths[place]
     }
 
     /// The partition's move, if it is moving.
@@ -288,7 +288,7 @@ struct Routing: Sendable {
             : holders.count == 2 && holders.contains(node)
     }
 
-    /// Whether `node` is getting the partition, and none of those who have it is lost.
+    /// Whether `node` is receiving the partition and none of its primaries is lost.
     func canWait(_ partition: PartitionID, for node: NodeNumber) -> Bool {
         guard let transfer = transfer(of: partition), transfer.isCopying else { return false }
         return transfer.newcomer == node && !primaries(of: partition).contains(where: isLost)
@@ -299,13 +299,12 @@ struct Routing: Sendable {
         table.replicas(of: partition)
     }
 
-    /// Everybody who keeps the partition's keys.
+    /// The primaries and the companion.
     func holders(of partition: PartitionID) -> [NodeNumber] {
         Array(table.replicas(of: partition))
             + [transfer(of: partition)?.companion].compactMap(\.self)
     }
 
-    /// Whether this node keeps any of them.
     func holds(_ partition: PartitionID) -> Bool {
         table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node
     }
@@ -328,9 +327,8 @@ struct Routing: Sendable {
     /// Whether there is no other member.
     var isAlone: Bool { members.count < 2 }
 
-    /// Whether a request about a key of the partition may be served that came in a frame with this
-    /// header. One made under an earlier placement of the partition is refused, and so is one made
-    /// under a later one, by a node that has not adopted that yet.
+    /// Rejects a request made under an older placement of the partition, or under a newer one that
+    /// this node has not adopted.
     func accepts(_ header: PeerFrameHeader, about partition: PartitionID) -> Bool {
         header.epoch >= fences[partition.index] && epoch >= header.fence
     }
@@ -340,10 +338,10 @@ struct Routing: Sendable {
         header.epoch >= repairView(of: partition).fence && epoch >= header.fence
     }
 
-    /// Whether what the frame's sender takes for one partition may be several here.
+    /// Whether partitions were split after the sender's epoch.
     func isSplit(since header: PeerFrameHeader) -> Bool { header.epoch < splitEpoch }
 
-    // MARK: What is unverified
+    // MARK: Unverified partitions
 
     /// See `UnverifiedPartitions.open`.
     mutating func open(_ found: [PartitionID], source: NodeNumber? = nil) {
@@ -361,11 +359,9 @@ struct Routing: Sendable {
 
     func isLost(_ node: NodeNumber) -> Bool { lost.contains(node) }
 
-    /// Members that are not lost for good.
     var presentCount: Int { members.count - lost.count }
 
-    /// The others who have all of the partition, but for members that are lost for good. None where
-    /// it is not this node's any more: what others hold from now on is theirs.
+    /// The other complete replicas, except lost members. Empty if the partition has moved away.
     func others(of partition: PartitionID) -> [NodeNumber] {
         let holders = holders(of: partition)
         guard holders.contains(node) else { return [] }
@@ -375,8 +371,7 @@ struct Routing: Sendable {
         return holders.filter { $0 != node && $0 != newcomer && !lost.contains($0) }
     }
 
-    /// Whether this node is getting the key's partition, and may be its replica by a topology that
-    /// it has yet to hear of.
+    /// Whether this node is receiving the key's partition, and may be its replica in a newer epoch.
     func isTaking(_ key: [UInt8]) -> Bool {
         guard !transfers.isEmpty else { return false }
         let transfer = transfer(of: partitioning.partition(of: Position(of: key)))
@@ -399,7 +394,7 @@ struct Routing: Sendable {
         return isClosed
     }
 
-    // MARK: Who can be reached
+    // MARK: Reachability
 
     mutating func setReachable(_ node: NodeNumber, _ isUp: Bool) {
         let index = Int(node.rawValue)
@@ -434,7 +429,7 @@ struct Routing: Sendable {
         return false
     }
 
-    /// The other holders that cannot be sent a write now: none, usually.
+    /// The other holders that are unreachable; usually none.
     func unreachedPlaces(of replicas: ReplicaSet) -> PlaceSet {
         var unreached = PlaceSet()
         for place in 0..<replicas.holders

@@ -3,13 +3,12 @@ internal import MartletPlacement
 
 /// A split of every partition into equal parts, which keep its replicas and its shard.
 ///
-/// No record moves and no request ends. State that is kept per partition is handed down to the
-/// parts, and work on a whole partition starts again.
+/// No record moves and no request ends. The parts inherit per-partition state, and work on a whole
+/// partition restarts.
 struct Split: Sendable {
     let earlier: Partitioning
     let finer: Partitioning
 
-    /// Of each partition.
     var partCount: Int { finer.count / earlier.count }
 
     /// Ascending.
@@ -19,7 +18,7 @@ struct Split: Sendable {
 
     func parts(of partitions: [PartitionID]) -> [PartitionID] { partitions.flatMap(parts) }
 
-    /// What is known by partition, by part.
+    /// Copies each partition's value to its parts.
     func handDown<Value>(_ known: [PartitionID: Value]) -> [PartitionID: Value] {
         var next: [PartitionID: Value] = [:]
         guard !known.isEmpty else { return next }

@@ -7,25 +7,23 @@ internal import MartletObjects
 internal import MartletPlacement
 public import MartletRecords
 
-/// What a worker does with the records of a partition on its way, so that no loop has to touch each
-/// of them. What comes of it is told by `ShardEvent.bulkDone`.
+/// Streaming work that runs on a worker, off the loop. `ShardEvent.bulkDone` has the result.
 public enum BulkWork: Sendable {
     case pack(Packing)
     case load(Loading)
 }
 
-/// What has come of a `BulkWork`.
 public enum BulkResult: Sendable {
     /// - Parameters:
     ///   - records: nil where they cannot be read.
     ///   - next: the key to go on from; nil at the end of the range.
     case packed(token: UInt64, PackedRecords?, next: [UInt8]?)
-    /// - Parameter tally: nil where the records were not stored, or not all.
+    /// - Parameter tally: nil unless all records were stored.
     case loaded(token: UInt64, StreamTally?)
 }
 
 extension BulkWork {
-    /// What is told where no worker can do it.
+    /// The result if no worker can run it.
     public var failure: BulkResult {
         switch self {
         case .pack(let packing): .packed(token: packing.token, nil, next: nil)
@@ -34,8 +32,7 @@ extension BulkWork {
     }
 }
 
-/// Reading objects for a new replica: each record from `start` up to `end`, as far as the limits
-/// go, is to be handed to `add`.
+/// Reads objects for a new replica. Pass each record of `start..<end`, within the limits, to `add`.
 public struct Packing: Sendable {
     let token: UInt64
     public let start: [UInt8]
@@ -68,27 +65,25 @@ public struct Packing: Sendable {
     public func result(next: [UInt8]?) -> BulkResult { .packed(token: token, records, next: next) }
 }
 
-/// Storing what a new replica was sent: what `sift` returns is to be put among the objects as it
-/// is.
+/// Stores streamed records. Ingest what `sift` returns into the objects family unchanged.
 public struct Loading: Sendable {
     let token: UInt64
     let chunks: [PackedRecords]
     var tally: StreamTally
 
-    /// Returns the records that may be stored, ascending, and takes note of them. What is left out
-    /// comes when replicas are compared, where it can be seen to one by one.
+    /// Tallies and returns the valid records, ascending. Anti-entropy brings the others one by one.
     public mutating func sift() -> [PackedRecords] { chunks.map { tally.take($0) } }
 
-    /// Once they are stored, durably.
+    /// Valid once the records are durable.
     public var result: BulkResult { .loaded(token: token, tally) }
 }
 
-/// What the records that were put into a partition add up to.
+/// The Merkle tree and key census of the records streamed into a partition.
 public struct StreamTally: Sendable {
     private let partition: PartitionID
     private let partitioning: Partitioning
     private let flushed: Timestamp
-    /// No later timestamp is taken.
+    /// Records with later timestamps are rejected.
     var stampLimit = Timestamp.zero
     private(set) var tree: SumTree
     private(set) var census: KeyCensus
@@ -103,7 +98,7 @@ public struct StreamTally: Sendable {
         census = KeyCensus(flushed: flushed, nowMs: context.now.wallMs)
     }
 
-    /// Returns those that are sound: usually, the chunk itself.
+    /// Returns the valid records: usually the whole chunk.
     fileprivate mutating func take(_ chunk: PackedRecords) -> PackedRecords {
         let (bytes, leaves) = (chunk.bytes, Segments.count(of: partitioning, scale: tree.scale))
         var sound: [PackedRecords.Place] = []

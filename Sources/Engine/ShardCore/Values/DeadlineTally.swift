@@ -1,10 +1,9 @@
 /// How many keys expire when, in bounded memory.
 ///
-/// Deadlines that are close to each other, beside how far away they were when the counting began,
-/// are counted together: those of a sixtieth of that time at most (the buckets of an HDR
-/// histogram). Where the present falls among them, they are taken to expire evenly.
+/// As in an HDR histogram, a bucket spans at most 1/64 of its distance from the start. Keys are
+/// assumed to expire evenly within a bucket.
 ///
-/// Counts may be below zero: where only changes are counted, a key may go that never came.
+/// Counts may be negative where only changes are counted.
 public struct DeadlineTally: Sendable {
     private struct Bucket {
         var firstMs: UInt64
@@ -41,7 +40,7 @@ public struct DeadlineTally: Sendable {
         }
     }
 
-    /// One of so many even shares of it.
+    /// One of `count` even shares.
     func share(_ place: Int, of count: Int) -> DeadlineTally {
         var share = self
         share.expiredBefore = expiredBefore.share(place, of: count)
@@ -49,7 +48,7 @@ public struct DeadlineTally: Sendable {
         return share
     }
 
-    /// Keys that have expired at `nowMs`; those to come, and for how long they have left in all.
+    /// The keys expired at `nowMs`, those yet to expire, and the sum of their TTLs.
     public func sums(nowMs: UInt64) -> (expired: Int, expiring: Int, leftMs: Double) {
         var (expired, expiring, leftMs) = (expiredBefore, 0, 0.0)
         for index in counts.indices where counts[index] != 0 {
@@ -86,7 +85,7 @@ public struct DeadlineTally: Sendable {
 }
 
 extension Int {
-    /// One of so many even shares, which add up to it.
+    /// One of `count` even shares, which add up to `self`.
     func share(_ place: Int, of count: Int) -> Int {
         self / count + (place == 0 ? self % count : 0)
     }

@@ -14,12 +14,12 @@ public struct HintAccountRecord: Sendable, Equatable {
     }
 }
 
-/// What an operator should know of hints.
+/// Hint events to log for operators.
 public enum HintNotice: Sendable, Equatable {
     public enum Bound: Sendable { case bytes, age }
 
-    /// A pass has handed this many over; so many have come since or were refused.
+    /// A delivery has ended. `left` counts the hints that arrived meanwhile or were refused.
     case delivered(NodeNumber, records: Int, left: Int)
-    /// Hints were given up; anti-entropy is to bring the node what it misses.
+    /// Hints were dropped; anti-entropy must repair the node.
     case dropped(NodeNumber, PartitionID, records: Int, past: Bound)
 }

@@ -1,14 +1,14 @@
 public import MartletCausality
 internal import MartletObjects
 
-/// What a walk over the records of one partition has counted.
+/// The keys found by a scan of one partition.
 public struct KeyCensus: Sendable {
     private let flushed: Timestamp
-    /// Keys with a value, past its deadline or not.
+    /// Keys with a value, expired or not.
     private(set) var live = 0
     private(set) var deadlines: DeadlineTally
 
-    /// - Parameter flushed: up to when values are dropped, though their records may be there yet.
+    /// - Parameter flushed: values up to this timestamp are ignored.
     public init(flushed: Timestamp, nowMs: UInt64) {
         self.flushed = flushed
         deadlines = DeadlineTally(nowMs: nowMs)

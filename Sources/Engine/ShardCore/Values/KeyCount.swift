@@ -2,20 +2,17 @@ public import MartletRESP
 
 /// How many keys some partitions have, as far as they were counted.
 public struct KeyCount: Sendable, Equatable {
-    /// Keys of the partitions that were counted, then.
+    /// Keys in the counted partitions, at the time of their count.
     public internal(set) var counted = 0
-    /// Keys past their deadlines that are still among them; those with a deadline to come, and how
-    /// many ms they have left in all.
+    /// Expired keys among them, keys with a TTL, and the sum of those TTLs.
     public internal(set) var expired = 0
     public internal(set) var expiring = 0
     public internal(set) var leftMs = 0
-    /// By how much the keys of all partitions have become more since: since their count, or since
-    /// the start where they were not counted yet.
+    /// The change since each partition's count, or since startup if it has none.
     public internal(set) var change = 0
     public internal(set) var partitionsCounted = 0
     public internal(set) var partitionsHeld = 0
 
-    /// Of no partition.
     public static let none = KeyCount()
 
     public mutating func add(_ other: KeyCount) {
@@ -28,8 +25,7 @@ public struct KeyCount: Sendable, Equatable {
         partitionsHeld += other.partitionsHeld
     }
 
-    /// The keys of a ring of `partitions` partitions, if those that were not counted, and those
-    /// that this node does not hold, are like the others.
+    /// Extrapolates from the counted partitions to the whole ring.
     public func estimate(partitions: Int) -> Estimate {
         guard partitionsHeld > 0 else { return Estimate() }
         let uncounted = Double(partitionsHeld) / Double(max(partitionsCounted, 1))
@@ -41,10 +37,9 @@ public struct KeyCount: Sendable, Equatable {
             averageLeftMs: max(0, leftMs) / max(1, expiring))
     }
 
-    /// What clients see of it.
     public struct Estimate {
         public var live = 0
-        /// Those of them with a deadline, and how long they have left on average.
+        /// Keys with a TTL, and their mean TTL.
         public var expiring = 0
         public var averageLeftMs = 0
     }
@@ -58,12 +53,12 @@ extension KeyCount {
         ]
     }
 
-    /// As a member tells it; nil for anything else.
+    /// Parses a member's reply; nil if it is malformed.
     init?(_ reply: Reply?) {
         self.init()
         guard case .array(let parts) = reply, parts.count == Self.fields.count else { return nil }
         for (field, part) in zip(Self.fields, parts) {
-            // Bounded, so that the sum of all members is one.
+            // Bounded, so that the sum over all members cannot overflow.
             guard case .integer(let value) = part, let value = Int(exactly: value),
                 value.magnitude <= 1 << 46 || field == \.leftMs
             else { return nil }

@@ -3,17 +3,17 @@ internal import MartletMembership
 public import MartletObjects
 public import MartletPeerProtocol
 
-/// What each replica of one key holds of it: for an admin who asks where a key lives.
+/// Each replica's copy of one key, for an admin.
 public struct KeyDescription: Sendable, Equatable {
     /// One replica's copy.
     public enum Copy: Sendable, Equatable {
         case object(Object)
-        /// It has never heard of the key.
+        /// The replica has no record of the key.
         case none
         case unknown(Silence)
     }
 
-    /// Why nobody knows what a replica holds.
+    /// Why a replica's copy is unknown.
     public enum Silence: Sendable, Equatable {
         case unreachable
         case noAnswer
@@ -27,7 +27,6 @@ public struct KeyDescription: Sendable, Equatable {
         public internal(set) var copy: Copy
     }
 
-    /// What a node keeps for a replica that has missed it.
     public struct Hint: Sendable, Equatable {
         public let holder: NodeNumber
         public let target: NodeNumber

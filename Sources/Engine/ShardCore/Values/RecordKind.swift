@@ -13,14 +13,14 @@ enum RecordKind {
     init(of name: [UInt8]) { self = (try? RecordKey.parseHead(name)).map(Self.head) ?? .unknown }
 }
 
-/// Record keys from one on, up to another.
+/// A half-open range of record keys.
 struct KeyRange: Sendable, Equatable {
     let from: [UInt8]
     let to: [UInt8]
 }
 
 extension Object {
-    /// What stands for the key in trees; never `.none`.
+    /// The key's Merkle digest; never `.none`.
     package func digest(at position: Position) -> KeyMark {
         digest(at: position, fingerprint: lastingFingerprint)
     }
@@ -30,7 +30,7 @@ extension Object {
         return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: lifetime == .over)
     }
 
-    /// The same of a record; `.none` for one that cannot be read.
+    /// `.none` for a corrupt record.
     package static func digest(of record: Record) -> KeyMark {
         guard let object = try? Object(decoding: record.value) else { return .none }
         return object.digest(at: RecordKey.position(of: record.key))
