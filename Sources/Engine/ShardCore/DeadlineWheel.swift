@@ -1,5 +1,5 @@
-/// Wakes requests at their deadlines, with the grain of a tick: a timing wheel (Varghese and Lauck,
-/// 1987, scheme 6 without hashing of rounds: a deadline beyond the wheel is looked at once a turn).
+/// A timing wheel for request timeouts (Varghese and Lauck, 1987, scheme 6). A deadline beyond the
+/// wheel is checked once per revolution.
 ///
 /// Completed requests are not removed: their IDs are stale when they come due.
 struct DeadlineWheel: Sendable {

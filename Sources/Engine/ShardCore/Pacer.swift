@@ -1,4 +1,4 @@
-/// Says how much background work a shard may do, so that clients' p99 stays what it is.
+/// Limits a shard's background work so that it does not raise clients' p99.
 ///
 /// Background work asks for a grant and reports what it spent; the shard reports foreground
 /// latencies. The rate follows AIMD with slow start (Chiu and Jain, 1989; RFC 5681), with the p99

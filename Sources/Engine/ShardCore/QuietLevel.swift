@@ -1,4 +1,4 @@
-/// What a foreground latency's p99 usually is, and whether it is well above that now.
+/// The baseline p99 of a foreground latency, and whether the current p99 is well above it.
 ///
 /// The baseline is learnt only while background work is nearly idle, or steady interference would
 /// become the baseline. A much lower p99 is always learnt, slowly.

@@ -1,4 +1,4 @@
-/// How many keys expire when, in bounded memory.
+/// A histogram of expiry times.
 ///
 /// As in an HDR histogram, a bucket spans at most 1/64 of its distance from the start. Keys are
 /// assumed to expire evenly within a bucket.
