@@ -28,7 +28,7 @@ extension ProcessTests {
         }
 
         private func start(_ count: Int) throws -> [TestServer] {
-            let settings = ["--n", "2", "--partitions", "16", "--wal-sync", "1000"]
+            let settings = ["--n", "2", "--partitions", "64", "--wal-sync", "1000"]
             var servers = [try TestServer.martlet(settings)]
             for _ in 1..<count {
                 servers.append(
