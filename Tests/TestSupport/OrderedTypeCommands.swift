@@ -84,7 +84,7 @@ public enum OrderedTypeFamily: CaseIterable, Sendable {
             ZADD key ?NX|XX ?GT|LT ?CH ?INCR score member ?score,member; ZREM key member member
             ZCARD key; ZSCORE key member; ZMSCORE key member member; ZRANK|ZREVRANK key member
             ZPOPMIN|ZPOPMAX key ?count; ZMPOP 2|2|2|count key key MIN|MAX ?COUNT,count
-            ZSCAN key 0 ?MATCH,[m-p] ?COUNT,count; ZRANDMEMBER key 0|x ?WITHSCORES
+            ZSCAN key 0 ?MATCH,[m-p] ?COUNT,count; ZRANDMEMBER key 0|x WITHSCORES
             ZADD e score m; ZRANDMEMBER e ?-2|2 ?WITHSCORES
             """
         case .ranges:
