@@ -129,7 +129,8 @@ public enum OrderedTypeFamily: CaseIterable, Sendable {
             GEORADIUSBYMEMBER|GEORADIUSBYMEMBER_RO key member length unit \(Self.search)
             GEORADIUS key longitude latitude length unit STORE,c|STOREDIST,e ?WITHDIST
             GEORADIUSBYMEMBER key member length unit STORE,c|STOREDIST,e ?COUNT,count ?ANY
-            GEOSEARCH key \(Self.area) \(Self.search); GEOSEARCH key ?FROMMEMBER,m ASC ASC ASC ASC ASC
+            GEOSEARCH key \(Self.area) \(Self.search)
+            GEOSEARCH key ?FROMMEMBER,m ASC ASC ASC ASC ASC
             GEOSEARCHSTORE e key \(Self.area) ?STOREDIST ?COUNT,count
             """
         }
