@@ -42,6 +42,8 @@ import Testing
         for spec in CommandTable.flat where !spec.keys.isEmpty {
             for prefix in [[], words("DCALL DO"), words("DCALL ONCE do UNTIL 1 DO")] {
                 var request = prefix + sample(spec, "own")
+                // The sources of PFMERGE are optional.
+                if spec.name == "pfmerge" { request.append(bytes("own")) }
                 for keys in spec.keys where keys.isCounted {
                     request[prefix.count + keys.first - 1] = bytes("1")
                 }
