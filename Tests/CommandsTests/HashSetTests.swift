@@ -58,7 +58,8 @@ import Testing
             HGETEX h PX 100 FIELDS 2 c z => 3 null
             HPERSIST h FIELDS 3 b b z => 1 -1 -2
             HEXPIRE h -1 FIELDS 1 a => ERR invalid expire time in 'hexpire' command
-            HPEXPIRE h 9223372036854775807 FIELDS 1 a => ERR invalid expire time in 'hpexpire' command
+            HPEXPIRE h 9223372036854775807 FIELDS 1 a => \
+            ERR invalid expire time in 'hpexpire' command
             HTTL h FIELDS 2 a => ERR syntax error
             HSETEX h EX 1 KEEPTTL FIELDS 1 a 1 => ERR syntax error
             """)

@@ -3,7 +3,7 @@ import MartletTestSupport
 import Testing
 
 extension ProcessTests {
-    /// Hashes, sets, HyperLogLogs and `SORT` through real nodes, which forward some of the requests.
+    /// Hashes, sets, HyperLogLogs and `SORT` through real nodes, which forward some requests.
     @Suite struct HashSetServerTests {
         private static let script = """
             HSET h a 1 b 2;HMSET h c x;HSETNX h a 9;HGET h a;HMGET h a z;HEXISTS h b;HSTRLEN h c;\

@@ -91,7 +91,7 @@ struct SetMove: MultiKeyCommand {
         }
     }
 
-    /// Replies whether the member was present. One that was added again stays, as if after the move.
+    /// Replies whether the member was present. It stays if it was added again since.
     private static func removeUnchanged(_ arguments: ArgumentList) -> KeyOperation {
         let (member, expected) = (arguments.argument(2), arguments.argument(3))
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
