@@ -210,8 +210,8 @@ let package = Package(
         program(
             "martlet-dump",
             [
-                "CZlib", "Essentials", "Hashing", "MartletBuild", "MartletClient", "Objects",
-                "Platform", "RDB",
+                "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild", "MartletClient",
+                "Objects", "Platform", "RDB", "RESP",
             ]),
         program(
             "martlet-sim",

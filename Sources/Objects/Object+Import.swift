@@ -48,6 +48,15 @@ extension Object {
         events.map(\.dot) == other.events.map(\.dot) && showsSame(as: other, nowMs: nowMs)
     }
 
+    /// The same string without what is left of collections that it replaced, so that its record
+    /// needs no feature level. Nil if there is nothing to leave out, or a collection is shown.
+    public var withoutReplacedCollections: Object? {
+        guard collections != nil, shownTable == nil else { return nil }
+        var result = self
+        result.collections = nil
+        return result
+    }
+
     /// The size of the largest value, field or member.
     public var valueSizeMax: Int {
         var size = entries.reduce(0) { max($0, $1.register?.count ?? 0) }

@@ -25,6 +25,8 @@ public struct RDBReader: Sendable {
     private static let nameSizeMax = 1 << 20
 
     public let version: RDBVersion
+    /// Whether the file says that it is the start of an AOF; known once an item has been read.
+    public private(set) var isAOFBase = false
     private let valueSizeMax: Int
     private var database: UInt64 = 0
     private var isFinished = false
@@ -62,7 +64,7 @@ public struct RDBReader: Sendable {
             case .frequency: try input.skip(1)
             case .databaseSize: try input.skipLengths(2)
             case .slotInfo: try input.skipLengths(3)
-            case .auxiliaryField: for _ in 0..<2 { try input.skipString() }
+            case .auxiliaryField: try readAuxiliaryField(from: &input)
             case .keyMetadataOrSlotImport:
                 guard !version.isValkey else {
                     throw RDBError.unsupported("a file saved during a slot migration")
@@ -94,6 +96,12 @@ public struct RDBReader: Sendable {
             type, from: &input, version: version, sizeMax: valueSizeMax)
         return RDBKey(
             database: database, name: name ?? [], contents: name == nil ? .tooLarge : contents)
+    }
+
+    private mutating func readAuxiliaryField(from input: inout RDBInput) throws {
+        let name = String(decoding: try input.readString(sizeMax: 16) ?? [], as: UTF8.self)
+        let isSet = try input.readString(sizeMax: 1) == [UInt8(ascii: "1")]
+        if name == "aof-preamble" || name == "aof-base" { isAOFBase = isSet }
     }
 
     private mutating func finish(_ input: inout RDBInput) throws {

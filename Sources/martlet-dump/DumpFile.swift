@@ -5,37 +5,40 @@ internal import MartletPlatform
 
 // The format of a dump. On disk. Never reorder or reuse.
 //
-//     "martlet-dump", version (1) = 1 or 2; a reader refuses later ones
+//     "martlet-dump", version (1) = 2; a reader refuses any other
 //     pages, each: size of its body, XXH3-64 of its body (8 each, big-endian), body
 //     body: whether it is the last (1), id of the cluster, pattern, cursor, then keys up to its end
 //     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
 //
 // A file to be read may hold several dumps, one after the other, and may be compressed with gzip.
 //
-// Texts and values stand behind their sizes (varint). Version 1 is read, and not written any more.
-// It has no records, so its keys are imported by new writes:
-//
-//     key: name, context, deadline (varint), count of siblings (varint), the siblings
+// Texts and values stand behind their sizes (varint).
 
 struct DumpedKey {
-    var name: [UInt8]
-    var context: [UInt8]
+    let name: [UInt8]
+    let record: [UInt8]
+    // The rest is derived from the record.
+    let context: [UInt8]
     /// In ms since 1970; 0 for none.
-    var deadlineMs: UInt64
-    /// One at least; the first is what `GET` shows.
-    var siblings: [[UInt8]]
-    /// What all that follows from; empty in version 1.
-    var record: [UInt8] = []
-}
+    let deadlineMs: UInt64
+    /// Of a string or a HyperLogLog; the first is what `GET` shows.
+    let siblings: [[UInt8]]
+    /// A hash, set, sorted set or list.
+    let collection: Value?
 
-extension DumpedKey {
     init(name: [UInt8], record: [UInt8]) throws(DecodingError) {
         let object = try Object(decoding: record)
+        self.name = name
+        // A string stays readable by releases without collections, even if it replaced one.
+        self.record = object.withoutReplacedCollections?.encoded() ?? record
+        context = ContextToken.encode(object.sighting, of: name)
+        deadlineMs = object.deadlineMs ?? 0
         // As it was when it was read, which was before its deadline.
-        self.init(
-            name: name, context: ContextToken.encode(object.sighting, of: name),
-            deadlineMs: object.deadlineMs ?? 0, siblings: object.siblings(nowMs: 0), record: record)
+        siblings = object.siblings(nowMs: 0)
+        collection = siblings.isEmpty ? object.view(nowMs: 0)?.value : nil
     }
+
+    var valueSize: Int { collection?.size ?? siblings.reduce(0) { $0 + $1.count } }
 }
 
 struct DumpPage {
@@ -62,7 +65,7 @@ extension DumpPage {
         return bytes
     }
 
-    fileprivate init(body: [UInt8], hasRecords: Bool) throws(DecodingError) {
+    fileprivate init(body: [UInt8]) throws(DecodingError) {
         var reader = ByteReader(body)
         isLast = try reader.readByte() == 1
         cluster = try reader.readSized(max: body.count)
@@ -70,17 +73,7 @@ extension DumpPage {
         cursor = try reader.readSized(max: body.count)
         while !reader.isAtEnd {
             let name = try reader.readSized(max: body.count)
-            guard !hasRecords else {
-                keys.append(try DumpedKey(name: name, record: reader.readSized(max: body.count)))
-                continue
-            }
-            var key = DumpedKey(
-                name: name, context: try reader.readSized(max: body.count),
-                deadlineMs: try reader.readVarint(), siblings: [])
-            for _ in 0..<(try reader.readCount(max: body.count)) {
-                key.siblings.append(try reader.readSized(max: body.count))
-            }
-            keys.append(key)
+            keys.append(try DumpedKey(name: name, record: reader.readSized(max: body.count)))
         }
     }
 }
@@ -89,7 +82,6 @@ extension DumpPage {
 struct DumpFile {
     private static let name = Array("martlet-dump".utf8)
     private static let head = name + [2]
-    private static let headWithoutRecords = name + [1]
     private static let pageHeadSize = 16
     /// A damaged size is not to take all memory.
     private static let bodySizeMax = 2 << 30
@@ -97,7 +89,6 @@ struct DumpFile {
     private let path: String
     private let file: SequentialFile
     private var input: DumpInput
-    private var hasRecords = true
     /// Whether the latest page was the last of its dump.
     private var isAtDumpEnd = false
     /// Up to here it was found whole, or written; counted after decompression.
@@ -106,27 +97,29 @@ struct DumpFile {
     private(set) var digest: UInt64 = 0
 
     init(_ path: String, for use: SequentialFile.Use) throws {
+        let input =
+            use == .reading
+            ? try DumpInput(reading: path) : DumpInput(try SequentialFile(path, for: use))
+        try self.init(path, input: input, for: use)
+    }
+
+    init(_ path: String, input opened: DumpInput, for use: SequentialFile.Use) throws {
         self.path = path == SequentialFile.standardPath ? "the input" : path
-        file = try SequentialFile(path, for: use)
-        input = DumpInput(file)
+        file = opened.file
+        input = opened
         guard use != .creating else { return }
-        if use == .reading { input.expectDump() }
         let head = try input.read(Self.head.count)
         if use == .continuing {
             guard !head.isEmpty else { return }
             guard !head.starts(with: DumpInput.gzipMagic) else {
                 throw Failure.failed("\(path) is compressed: decompress it to resume the export")
             }
-            guard head != Self.headWithoutRecords else {
-                throw Failure.failed(
-                    "\(path) was started by an earlier release: export to another file")
-            }
         }
         try begin(with: head)
     }
 
     private mutating func begin(with head: [UInt8]) throws {
-        guard head == Self.head || head == Self.headWithoutRecords else {
+        guard head == Self.head else {
             if !head.isEmpty, Self.name.starts(with: head) { throw cutShort }
             if head.starts(with: Self.name) {
                 throw Failure.failed("\(path) was written by a later release")
@@ -136,7 +129,6 @@ struct DumpFile {
                     ? "\(path) is not a dump"
                     : "\(path) has trailing data that is not a dump after byte \(size)")
         }
-        hasRecords = head == Self.head
         size += head.count
     }
 
@@ -155,7 +147,7 @@ struct DumpFile {
         let body = try input.read(Int(count))
         guard try reader.readBigEndian(UInt64.self) == xxh3(body) else { return nil }
         // It is as it was written, so it must not be dropped as damaged.
-        guard let page = try? DumpPage(body: body, hasRecords: hasRecords) else {
+        guard let page = try? DumpPage(body: body) else {
             throw Failure.failed("the dump contains keys written by a later release")
         }
         size += head.count + body.count

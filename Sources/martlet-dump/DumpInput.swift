@@ -9,21 +9,36 @@ struct DumpInput {
     static let gzipMagic: [UInt8] = [0x1F, 0x8B]
     private static let chunkSize = 64 << 10
 
-    private let file: SequentialFile
+    let file: SequentialFile
     /// Read from the file and not yet consumed.
     private var pending: ArraySlice<UInt8> = []
     /// Nil outside a gzip member.
     private var member: GzipMember?
     private var mayBeginMember = false
+    /// Returned by `peek` and not yet read.
+    private var peeked: [UInt8] = []
 
     init(_ file: SequentialFile) { self.file = file }
+
+    /// Opens a file that may be compressed from its start.
+    init(reading path: String) throws {
+        self.init(try SequentialFile(path, for: .reading))
+        expectDump()
+    }
+
+    /// The next bytes, which the following `read` must include.
+    mutating func peek(_ count: Int) throws -> [UInt8] {
+        peeked = try read(count)
+        return peeked
+    }
 
     /// Looks for a gzip header before the next byte.
     mutating func expectDump() { mayBeginMember = true }
 
     /// The next bytes; fewer only at the end. Memory is allocated as they arrive.
     mutating func read(_ count: Int) throws -> [UInt8] {
-        var bytes: [UInt8] = []
+        var bytes = peeked
+        peeked = []
         while bytes.count < count {
             if member == nil, mayBeginMember {
                 if pending.count < Self.gzipMagic.count {

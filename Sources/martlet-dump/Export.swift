@@ -7,7 +7,7 @@ struct Export {
     let client: Martlet
     let options: Options
 
-    private static let firstCursor = "0".storedBytes
+    static let firstCursor = "0".storedBytes
     private static let pageKeys = 500
     /// A page ends with the key that makes it larger.
     private static let pageBytes: Int64 = 8 << 20
@@ -46,7 +46,7 @@ struct Export {
         }
     }
 
-    private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
+    func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
         // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
         let (next, names) = try await client.insist {
             try await client.command(
@@ -56,9 +56,11 @@ struct Export {
     }
 
     /// One group at least.
-    private func divide(_ names: [Key]) async throws -> [[Key]] {
+    func divide(_ names: [Key]) async throws -> [[Key]] {
         var pipeline = Pipeline()
-        for name in names { try pipeline.command(words: ["STRLEN", name], on: name, isRead: true) }
+        for name in names {
+            try pipeline.command(words: ["MEMORY", "USAGE", name], on: name, isRead: true)
+        }
         var groups: [[Key]] = [[]]
         var bytes: Int64 = 0
         for (name, response) in zip(names, try await client.insist(on: pipeline)) {
@@ -73,7 +75,7 @@ struct Export {
     }
 
     /// Without those that have gone meanwhile.
-    private func read(_ names: [Key]) async throws -> [DumpedKey] {
+    func read(_ names: [Key]) async throws -> [DumpedKey] {
         var pipeline = Pipeline()
         for name in names {
             try pipeline.command(words: ["DEXPORT", name], on: name, isRead: true)

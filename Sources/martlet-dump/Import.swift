@@ -1,4 +1,5 @@
 internal import MartletClient
+internal import MartletObjects
 internal import MartletPlatform
 
 /// Makes keys what they are in a dump: under their own dots where the cluster finds that safe, so
@@ -7,17 +8,16 @@ struct Import {
     let client: Martlet
     let options: Options
     private var isWriting = false
+    /// What to do after a failure.
+    private var advice = ""
 
     init(client: Martlet, options: Options) {
         self.client = client
         self.options = options
     }
 
-    /// By how much a word of a command may be larger than `value-max`.
-    private static let wordSlack = 64 << 10
-
-    /// Says up to which page the dump is written, and to which cluster. A pipe has none.
-    private var markPath: String? { options.isStream ? nil : options.path + ".imported" }
+    static let foreignMark = Failure.failed(
+        "the saved progress is for another dump or cluster: import without --resume")
 
     mutating func run(_ progress: inout Progress) async throws {
         do {
@@ -30,14 +30,50 @@ struct Import {
                 }
             // A page that fails may have been written in part.
             let doubt = isWriting ? ", and possibly more" : ""
-            throw Failure.failed("\(reason); imported before that: \(progress.text)\(doubt)")
+            throw Failure.failed(
+                "\(reason); imported before that: \(progress.text)\(doubt)\(advice)")
         }
     }
 
     private mutating func importAll(_ progress: inout Progress) async throws {
-        var file = try DumpFile(options.path, for: .reading)
+        if let paths = try RedisFiles.paths(ofManifest: options.path) {
+            return try await importRedis(paths, first: nil, &progress)
+        }
+        var input = try DumpInput(reading: options.path)
+        if try RedisFiles.recognizes(&input) {
+            return try await importRedis([options.path], first: input, &progress)
+        }
+        var file = try DumpFile(options.path, input: input, for: .reading)
+        guard options.database ?? 0 == 0 else {
+            throw Failure.failed("'--database' is for RDB and AOF files, and this is a dump")
+        }
+        try await importDump(&file, &progress)
+    }
+
+    private mutating func importRedis(
+        _ paths: [String], first: DumpInput?, _ progress: inout Progress
+    ) async throws {
         let cluster = try await client.clusterID()
-        let recordSizeMax = try await client.valueSizeMax() + Self.wordSlack
+        var work = try await RedisImport(
+            client: client, options: options, paths: paths, first: first)
+        do {
+            try await work.run(cluster: cluster, &progress)
+        } catch {
+            isWriting = work.hasWritten
+            if work.isAOF, work.hasWritten {
+                advice = "; run the import again, which replays the AOF from its start"
+                if work.hasShiftedExpiry { advice += " (until then its keys do not expire)" }
+            }
+            throw error
+        }
+    }
+
+    private mutating func importDump(_ file: inout DumpFile, _ progress: inout Progress)
+        async throws
+    {
+        let cluster = try await client.clusterID()
+        let recordSizeMax = try await ServerLimits(of: client).argumentSizeMax
+        let markPath = options.markPath
         var mark = options.resumes ? markPath.flatMap { try? FileSystem.readText($0) } : nil
         // Pages before the mark count once it is found, which proves that they were imported.
         var skipped = Progress()
@@ -57,10 +93,7 @@ struct Import {
                 if mark == place { (mark, progress) = (nil, skipped) }
             }
         }
-        guard mark == nil else {
-            throw Failure.failed(
-                "the saved progress is for another dump or cluster: import without --resume")
-        }
+        guard mark == nil else { throw Self.foreignMark }
         if let markPath { try? FileSystem.removeFile(markPath) }
     }
 
@@ -71,7 +104,7 @@ struct Import {
         var (offered, unfit, same) = ([DumpedKey](), [DumpedKey](), 0)
         var pipeline = Pipeline()
         for key in keys {
-            guard 1...recordSizeMax ~= key.record.count else {
+            guard key.record.count <= recordSizeMax else {
                 unfit.append(key)
                 continue
             }
@@ -92,7 +125,8 @@ struct Import {
         do {
             _ = try await client.insist(on: try writes(of: keys))
         } catch let error as ClientError where error.code == .invalid {
-            let size = keys.lazy.flatMap(\.siblings).map(\.count).max() ?? 0
+            let size =
+                keys.flatMap { $0.siblings.map(\.count) + [$0.collection?.size ?? 0] }.max() ?? 0
             throw Failure.failed("\(error); values here have up to \(size) bytes: see 'value-max'")
         }
     }
@@ -101,10 +135,13 @@ struct Import {
     private func writes(of keys: [DumpedKey]) throws -> Pipeline {
         var pipeline = Pipeline()
         for key in keys {
-            guard let oldest = key.siblings.last else { continue }
+            guard let oldest = key.collection ?? key.siblings.last.map(Value.string) else {
+                continue
+            }
             let (name, deadline) = (Key(key.name), String(key.deadlineMs))
-            let expiry: [any StoredValue] = key.deadlineMs > 0 ? ["PXAT", deadline] : []
-            try pipeline.command(words: ["SET", name, oldest] + expiry, on: name)
+            let deadlineMs = key.deadlineMs > 0 ? key.deadlineMs : nil
+            try pipeline.command(
+                words: oldest.command(writing: key.name, deadlineMs: deadlineMs), on: name)
             for sibling in key.siblings.dropLast().reversed() {
                 try pipeline.command(words: ["DPUT", name, "", sibling], on: name)
             }

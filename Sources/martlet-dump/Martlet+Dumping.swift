@@ -18,11 +18,11 @@ extension Martlet {
         }
     }
 
-    func valueSizeMax() async throws -> Int {
-        let setting = try await command("CONFIG", "GET", "proto-max-bulk-len", isRead: true)
-        let value = setting["proto-max-bulk-len"] ?? setting.items?.last
+    func sizeSetting(_ name: String) async throws -> Int {
+        let setting = try await command("CONFIG", "GET", name, isRead: true)
+        let value = setting[name] ?? setting.items?.last
         guard let size = value?.text.flatMap({ Int($0) }) else {
-            throw Failure.failed("the server did not report its 'value-max'")
+            throw Failure.failed("the server did not report its '\(name)'")
         }
         return size
     }

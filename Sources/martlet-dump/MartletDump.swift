@@ -2,12 +2,16 @@ internal import Glibc
 internal import MartletBuild
 internal import MartletClient
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletPlatform
 
 typealias Failure = CommandLineTool.Failure
 
 /// Keys as a stream: out of a cluster, and into one.
 @main struct MartletDump {
+    /// The exit status of an import or export that finished, but left something out.
+    private static let partialStatus: Int32 = 3
+
     static func main() async {
         do {
             try await run(Array(ProgramArguments.all.dropFirst()))
@@ -29,14 +33,21 @@ typealias Failure = CommandLineTool.Failure
         var progress = Progress()
         switch options.action {
         case .list: return try list(options.path)
-        case .export: try await Export(client: connect(options), options: options).run(&progress)
+        case .export:
+            let work = try Export(client: connect(options), options: options)
+            if let version = options.rdbVersion {
+                try await work.writeRDB(version, &progress)
+            } else {
+                try await work.run(&progress)
+            }
         case .import:
             var work = try Import(client: connect(options), options: options)
             try await work.run(&progress)
         }
         CommandLineTool.write(
-            (options.wantsJSON ? progress.json.text : "Done: \(progress.text).") + "\n",
+            (options.wantsJSON ? progress.json.text : progress.summary) + "\n",
             to: options.isStream && options.action == .export ? .error : .output)
+        if progress.omissions.isPartial { exit(partialStatus) }
     }
 
     private static func connect(_ options: Options) throws -> Martlet {
@@ -69,7 +80,43 @@ extension DumpedKey {
         [
             "key": .string(name.percentEncoded), "context": .string(context.percentEncoded),
             "deadline_ms": deadlineMs > 0 ? .exact(deadlineMs) : .null,
-            "siblings": .array(siblings.map { .string($0.percentEncoded) }),
+            "siblings": Self.json(siblings), "type": .string(typeName), "elements": elements,
         ]
+    }
+
+    private var typeName: String {
+        switch collection {
+        case nil, .string: "string"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .list: "list"
+        }
+    }
+
+    private var elements: JSON {
+        switch collection {
+        case nil, .string: .null
+        case .set(let elements), .list(let elements): Self.json(elements)
+        case .hash(let fields):
+            .array(
+                fields.map {
+                    [
+                        "field": .string($0.name.percentEncoded),
+                        "value": .string($0.value.percentEncoded),
+                        "deadline_ms": $0.deadlineMs.map(JSON.exact) ?? .null,
+                    ]
+                })
+        case .sortedSet(let members):
+            // As text, because JSON has no infinity.
+            .array(
+                members.map {
+                    ["member": .string($0.member.percentEncoded), "score": .string("\($0.score)")]
+                })
+        }
+    }
+
+    private static func json(_ values: [[UInt8]]) -> JSON {
+        .array(values.map { .string($0.percentEncoded) })
     }
 }

@@ -1,26 +1,43 @@
 internal import MartletEssentials
 internal import MartletPlatform
 
-/// Counts keys, and says every few seconds how many they are.
+/// Counts keys and commands, and prints the counts every few seconds.
 struct Progress {
     private static let pauseNs: UInt64 = 2_000_000_000
 
+    var omissions = Omissions()
+    /// Keys of an RDB file that had expired.
+    var expiredKeys = 0
+    /// How much of the input has been read; nil if its size is not known.
+    var percent: Int?
     private var keys = 0
     private var bytes = 0
+    private var commands = 0
     /// Keys that this run of an import has left under other dots than they had; nil in an export.
     private var newContexts: Int?
     private var saidNs = SystemClock.monotonicNs()
 
     var text: String {
-        let counts = "\(keys) \(keys == 1 ? "key" : "keys"), \(bytes) bytes of values"
-        guard let newContexts, newContexts > 0 else { return counts }
-        return counts + ", \(newContexts) with new contexts (see --help)"
+        var parts = ["\(keys) \(keys == 1 ? "key" : "keys")", "\(bytes) bytes of values"]
+        if commands > 0 { parts.append("\(commands) \(commands == 1 ? "command" : "commands")") }
+        if expiredKeys > 0 { parts.append("\(expiredKeys) expired and not imported") }
+        if let newContexts, newContexts > 0 {
+            parts.append("\(newContexts) with new contexts (see --help)")
+        }
+        return parts.joined(separator: ", ")
+    }
+
+    var summary: String {
+        let head = "\(omissions.isPartial ? "Partial" : "Done"): \(text)."
+        return ([head] + omissions.lines).joined(separator: "\n")
     }
 
     var json: JSON {
         [
             "keys": .integer(keys), "value_bytes": .integer(bytes),
             "new_contexts": newContexts.map(JSON.integer) ?? .null,
+            "commands": .integer(commands), "expired_keys": .integer(expiredKeys),
+            "partial": .bool(omissions.isPartial), "skipped": omissions.json,
         ]
     }
 
@@ -28,10 +45,24 @@ struct Progress {
 
     mutating func note(_ page: DumpPage) {
         keys += page.keys.count
-        for value in page.keys.lazy.flatMap(\.siblings) { bytes += value.count }
+        for key in page.keys { bytes += key.valueSize }
+        printIfDue()
+    }
+
+    mutating func note(_ tally: OrderedWrites.Write.Tally) {
+        switch tally {
+        case .key(let valueSize): (keys, bytes) = (keys + 1, bytes + valueSize)
+        case .command: commands += 1
+        case .nothing: break
+        }
+        printIfDue()
+    }
+
+    private mutating func printIfDue() {
         let nowNs = SystemClock.monotonicNs()
         guard nowNs >= saidNs + Self.pauseNs else { return }
         saidNs = nowNs
-        CommandLineTool.write(text + " so far\n", to: .error)
+        let share = percent.map { " (\($0)%)" } ?? ""
+        CommandLineTool.write("\(text) so far\(share)\n", to: .error)
     }
 }

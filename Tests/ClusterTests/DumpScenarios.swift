@@ -128,20 +128,6 @@ extension ClusterScenarios.DumpScenarios {
         #expect(try target.call("DEXPORT", "key") == .null)
         #expect(try offer(record) == .simple("KEPT"))
     }
-
-    @Test func `a dump of version 1 is imported`() throws {
-        let node = try Server.alone()
-        // The last page, of cluster c; key k has no context, no deadline, and siblings a and b.
-        let body = Array("\u{1}\u{1}c\u{1}*\u{1}0\u{1}k\0\0\u{2}\u{1}a\u{1}b".utf8)
-        var bytes = Array("martlet-dump\u{1}".utf8)
-        bytes.appendBigEndian(UInt64(body.count))
-        bytes.appendBigEndian(xxh3(body))
-        let file = URL(filePath: node.folder.path("dump"))
-        try Data(bytes + body).write(to: file)
-        #expect(try dump(node, "import", file.path).output.contains("1 with new contexts"))
-        #expect(try node.call("DGET", "k").items?.last == .array([.bulk("a"), .bulk("b")]))
-        #expect(try dump(node, "export", "--resume", file.path).errors.contains("earlier release"))
-    }
 }
 
 extension Reply {

@@ -41,6 +41,25 @@ import Testing
         #expect(accepted * 200 > FuzzBudget.inputs, "only \(accepted) inputs were accepted")
     }
 
+    @Test func `an AOF or a manifest is rejected, or yields no more than it contains`() throws {
+        let samples = [
+            aof("SELECT 1", "MULTI", "SET a 1", "EXEC") + text("#TS:1\r\n") + aof("DEL a"),
+            text("file \"a\\x41\\n b\" seq 1 type b\nfile c seq 2 type i\n"),
+        ]
+        var inputs = NearMisses(of: samples, seed: FuzzBudget.seed)
+        var accepted = 0
+        for _ in 0..<FuzzBudget.inputs {
+            let input = inputs.next()
+            if let names = try? AOFManifest.fileNames(in: input) {
+                try #require(!names.joined().utf8.contains(UInt8(ascii: "/")), "\(input)")
+            }
+            guard let commands = try? commands(in: input) else { continue }
+            accepted += 1
+            try #require(commands.flatMap(\.arguments).joined().count <= input.count, "\(input)")
+        }
+        #expect(accepted * 200 > FuzzBudget.inputs, "only \(accepted) inputs were accepted")
+    }
+
     @Test func `a file is rejected, or gives the same valid values in chunks of any size`() throws {
         let prefix = hex("fa 0161 c040 fe00 fb0101 f5 0161 fc0500000000000000 f807")
         var inputs = NearMisses(

@@ -52,6 +52,21 @@ func items(
     return items
 }
 
+/// Commands, each given as words with spaces between them, as they are in an AOF.
+func aof(_ commands: String...) -> [UInt8] {
+    commands.flatMap { command in
+        let words = command.split(separator: " ")
+        return text("*\(words.count)\r\n" + words.map { "$\($0.utf8.count)\r\n\($0)\r\n" }.joined())
+    }
+}
+
+func commands(in bytes: [UInt8], sizeMax: Int = 100) throws -> [AOFCommand] {
+    var (input, reader) = (RDBInput(bytes), AOFReader(commandSizeMax: sizeMax))
+    var commands: [AOFCommand] = []
+    while let command = try reader.next(from: &input) { commands.append(command) }
+    return commands
+}
+
 /// One value in each encoding, with its type code.
 enum RDBSamples {
     static func ziplist(count: UInt16, _ entries: String) -> [UInt8] {

@@ -1,0 +1,49 @@
+internal import MartletObjects
+internal import MartletPlatform
+internal import MartletRDB
+
+extension Export {
+    /// Writes the keys as an RDB file. A scan returns each key once, which Redis requires.
+    func writeRDB(_ version: RDBVersion, _ progress: inout Progress) async throws {
+        // No file is left behind for a wrong address.
+        _ = try await client.clusterID()
+        let file = try SequentialFile(options.path, for: .creating)
+        do {
+            var writer = RDBWriter(version: version)
+            var cursor = Self.firstCursor
+            repeat {
+                let (next, names) = try await scan(from: cursor)
+                for group in try await divide(names) {
+                    for key in try await read(group) {
+                        append(key, to: &writer, version, &progress)
+                    }
+                    try file.write(writer.take())
+                }
+                cursor = next
+            } while cursor != Self.firstCursor
+            try file.write(writer.finish())
+            try file.synchronize()
+        } catch {
+            // It can be neither loaded nor resumed.
+            if !options.isStream { try? FileSystem.removeFile(options.path) }
+            throw error
+        }
+    }
+
+    private func append(
+        _ key: DumpedKey, to writer: inout RDBWriter, _ version: RDBVersion,
+        _ progress: inout Progress
+    ) {
+        let whole = key.collection ?? key.siblings.first.map(Value.string)
+        guard let value = whole?.live(nowMs: SystemClock.wallMs()) else { return }
+        if key.siblings.contains(where: { $0 != key.siblings[0] }) {
+            progress.omissions.note("siblings other than the one that GET returns", name: key.name)
+        }
+        if value.hasFieldExpiry, !version.hasFieldExpiry {
+            progress.omissions.note("hash field expiries (see --rdb-version)", name: key.name)
+        }
+        writer.append(
+            key: key.name, value: value, deadlineMs: key.deadlineMs > 0 ? key.deadlineMs : nil)
+        progress.note(.key(valueSize: value.size))
+    }
+}

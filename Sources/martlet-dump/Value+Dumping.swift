@@ -1,0 +1,34 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRDB
+
+extension Value {
+    /// The bytes of a string, or of all elements.
+    var size: Int {
+        switch self {
+        case .string(let bytes): bytes.count
+        case .hash(let fields): fields.reduce(0) { $0 + $1.name.count + $1.value.count }
+        case .set(let elements), .list(let elements): elements.reduce(0) { $0 + $1.count }
+        case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count }
+        }
+    }
+
+    /// Without expired hash fields; nil if nothing is left.
+    func live(nowMs: UInt64) -> Value? {
+        guard case .hash(let fields) = self else { return self }
+        let live = fields.filter { $0.deadlineMs ?? .max > nowMs }
+        return live.isEmpty ? nil : .hash(live)
+    }
+
+    /// The command that gives `key` this value, whatever it had.
+    func command(writing key: [UInt8], deadlineMs: UInt64?) -> [[UInt8]] {
+        let deadline = [UInt8](decimal: Int64(clamping: deadlineMs ?? 0))
+        if case .string(let bytes) = self {
+            let expiry = deadlineMs == nil ? [] : ["PXAT".storedBytes, deadline]
+            return ["SET".storedBytes, key, bytes] + expiry
+        }
+        let options = ["REPLACE".storedBytes, "ABSTTL".storedBytes]
+        return ["RESTORE".storedBytes, key, deadline, DumpPayload.encode(self)] + options
+    }
+}

@@ -1,0 +1,193 @@
+import Foundation
+import MartletRESP
+import Testing
+
+extension ClusterScenarios {
+    /// Data moves between a real Redis and Martlet.
+    @Suite(.enabled(if: Run.find("redis-server") != nil, "needs redis-server from Debian"))
+    struct MigrationScenarios {}
+}
+
+/// A Redis that keeps its files in `folder`.
+private final class Redis {
+    let connection: RedisConnection
+    private let process: ChildProcess
+
+    init(in folder: TemporaryFolder, _ options: String...) throws {
+        let port = Place.loopback().client.port
+        process = try ChildProcess(
+            "redis-server",
+            [
+                "--bind", "127.0.0.1", "--port", "\(port)", "--dir", folder.url.path, "--save", "",
+                "--enable-debug-command", "yes",
+            ] + options, output: folder.path("redis.out"), errors: folder.path("redis.out"))
+        try wait(for: "Redis to serve", within: .seconds(30)) {
+            (try? RedisConnection(port: port).call("DBSIZE"))?.isError == false
+        }
+        connection = try RedisConnection(port: port)
+    }
+
+    deinit { process.end() }
+
+    func run(_ lines: String...) throws {
+        let replies = try connection.pipeline(
+            lines.map { $0.split(separator: " ").map(String.init) })
+        #expect(!replies.contains { $0.isError }, "\(replies)")
+    }
+
+    func addAllTypes() throws {
+        try run(
+            "SET string v PXAT 4102444800123", "HSET hash a 1 b 2", "SADD set a b", "SADD ints 1 2",
+            "ZADD zset 1.5 a -inf b", "RPUSH list a b a", "PFADD hll a b c",
+            "PEXPIREAT list 4102444800456")
+    }
+
+    /// Of all keys and values, and two expiry times.
+    func digest() throws -> [Reply] {
+        try connection.pipeline([
+            ["DEBUG", "DIGEST"], ["PEXPIRETIME", "string"], ["PEXPIRETIME", "list"],
+        ])
+    }
+}
+
+extension ClusterScenarios.MigrationScenarios {
+    /// Runs a command line in `folder`, where `dump` is `martlet-dump` for `node`.
+    private func shell(_ line: String, in folder: TemporaryFolder, _ node: Server) throws -> Run {
+        let prelude = #"p=$1 n=$2; cd "$3"; dump() { "$p" "$@" --node "$n"; }; "#
+        let arguments = [Server.program + "-dump", node.place.client.text, folder.url.path]
+        return try Run("sh", ["-c", prelude + line, "sh"] + arguments)
+    }
+
+    /// What a Redis holds after loading an export of `node`.
+    private func digest(of node: Server) throws -> [Reply] {
+        let folder = try TemporaryFolder()
+        let run = try shell("dump export --format rdb dump.rdb", in: folder, node)
+        #expect(run.isSuccess, "\(run.output)\(run.errors)")
+        return try Redis(in: folder).digest()
+    }
+
+    private func writeAOF(_ lines: [String], to path: String) throws {
+        let bytes = lines.flatMap { line in
+            RedisConnection.encode(line.split(separator: " ").map { Array($0.utf8) })
+        }
+        try Data(bytes).write(to: URL(filePath: path))
+    }
+
+    @Test func `every type goes from an RDB file through a dump and back to Redis`() throws {
+        let (folder, cluster) = (try TemporaryFolder(), try Cluster(nodes: 3))
+        let redis = try Redis(in: folder)
+        try redis.addAllTypes()
+        let expected = try redis.digest()
+        try redis.run("XADD events * a b", "SELECT 1", "SET string other", "SAVE")
+        try cluster[0].call("HSET", "hash", "stale", "1")
+
+        let cut = try shell("head -c -3 dump.rdb >cut; dump import cut", in: folder, cluster[0])
+        #expect(cut.ending == .exited(1) && cut.errors.contains("truncated"), "\(cut.errors)")
+        #expect(try cluster[0].call("EXISTS", "string") == .integer(0))
+
+        let run = try shell("gzip <dump.rdb | dump import -", in: folder, cluster[0])
+        #expect(run.ending == .exited(3), "\(run.errors)")
+        #expect(run.output.hasPrefix("Partial: 7 keys"), "\(run.output)")
+        #expect(run.output.contains("Skipped 1: stream: 'events'"))
+        #expect(run.output.contains("Skipped 1: key in database 1 (see --database): 'string'"))
+
+        // After the flush the records cannot be kept, and the keys are written anew.
+        let other = try Server.alone(["flush": "yes"])
+        #expect(try shell("dump export own", in: folder, cluster[1]).isSuccess)
+        for _ in 0..<2 {
+            #expect(try shell("dump import own", in: folder, other).isSuccess)
+            #expect(try digest(of: other) == expected)
+            try other.call("FLUSHALL")
+        }
+        #expect(try shell("dump import --database 1 dump.rdb", in: folder, other).isSuccess)
+        #expect(try other.call("MGET", "string", "hll") == .array([.bulk("other"), .null]))
+    }
+
+    @Test(arguments: ["yes", "no"])
+    func `a multi-part AOF gives the same keys however often it is imported`(preamble: String)
+        throws
+    {
+        let (folder, node) = (try TemporaryFolder(), try Server.alone())
+        let redis = try Redis(in: folder, "--aof-use-rdb-preamble", preamble)
+        try redis.run(
+            "SET string v PXAT 4102444800123", "HSET hash a 1", "CONFIG SET appendfsync always",
+            "CONFIG SET appendonly yes")
+        try wait(for: "the base file", within: .seconds(30)) {
+            try redis.connection.call("INFO", "persistence").text?.contains(
+                "aof_rewrite_in_progress:0")
+                == true
+        }
+        try redis.run(
+            "INCR count", "MULTI", "HINCRBY hash a 2", "APPEND text a", "EXEC", "APPEND text b",
+            "RENAME text moved", "APPEND moved c", "HINCRBY new a 1", "EXPIRE new 9000")
+        for _ in 0..<2 {
+            let run = try shell("dump import appendonlydir", in: folder, node)
+            #expect(run.isSuccess, "\(run.output)\(run.errors)")
+            #expect(try digest(of: node) == redis.digest())
+        }
+    }
+
+    @Test func `nothing expires until an AOF has been replayed`() throws {
+        let node = try Server.alone()
+        try writeAOF(
+            [
+                "SET renewed v PXAT 1000", "PEXPIREAT renewed 4102444800123",
+                "SET expired 1", "EXPIREAT expired 1", "INCR expired", "RENAME expired renamed",
+                "HSET hash a 1 b 2", "HPEXPIREAT hash 1000 FIELDS 2 a b",
+                "HPEXPIREAT hash 4102444800456 FIELDS 1 a",
+            ], to: node.folder.path("log"))
+        let run = try shell("dump import log", in: node.folder, node)
+        #expect(run.isSuccess, "\(run.output)\(run.errors)")
+        #expect(try node.call("PEXPIRETIME", "renewed") == .integer(4_102_444_800_123))
+        #expect(try node.call("EXISTS", "expired", "renamed") == .integer(0))
+        #expect(
+            try node.call("HPEXPIRETIME", "hash", "FIELDS", "2", "a", "b")
+                == .array([.integer(4_102_444_800_456), .integer(-2)]))
+        let lossy = try shell("dump export --format rdb out", in: node.folder, node)
+        #expect(lossy.ending == .exited(3) && lossy.output.contains("hash field expiries"))
+    }
+
+    @Test func `an AOF changes only the keys that it names, and reports what it cannot`() throws {
+        let node = try Server.alone(["flush": "yes"])
+        try node.call("SET", "own", "1")
+        try writeAOF(
+            [
+                "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "XADD s 1-1 a b", "SHUTDOWN",
+                "SET moved 1", "MOVE moved 1", "SELECT 1", "SET a other", "FLUSHDB", "SELECT 0",
+                "MULTI", "DEL a",
+            ], to: node.folder.path("log"))
+        let run = try shell("dump import log", in: node.folder, node)
+        #expect(run.ending == .exited(3), "\(run.errors)")
+        for reason in [
+            "INCR rejected with ERR", "command XADD: 's'", "command SHUTDOWN", "in database 1",
+            "incomplete command",
+        ] {
+            #expect(run.output.contains(reason), "\(run.output)")
+        }
+        #expect(
+            try node.call("MGET", "own", "flushed", "a", "moved")
+                == .array([.bulk("1"), .null, .bulk("x"), .null]))
+    }
+
+    @Test(arguments: ["no", "yes"])
+    func `Redis migrates every type, also in cluster mode`(clusterMode: String) throws {
+        let (folder, node) = (
+            try TemporaryFolder(), try Server.alone(["cluster-mode": clusterMode])
+        )
+        let busPort = Place.loopback().client.port
+        let redis = try Redis(
+            in: folder, "--cluster-enabled", clusterMode, "--cluster-port", "\(busPort)")
+        if clusterMode == "yes" {
+            try redis.run("CLUSTER ADDSLOTSRANGE 0 16383")
+            try wait(for: "Redis' cluster to be up", within: .seconds(30)) {
+                try !redis.connection.call("GET", "string").isError
+            }
+        }
+        try redis.addAllTypes()
+        let expected = try redis.digest()[0]
+        for key in ["string", "hash", "set", "ints", "zset", "list", "hll"] {
+            try redis.run("MIGRATE 127.0.0.1 \(node.port) \(key) 0 20000")
+        }
+        #expect(try digest(of: node)[0] == expected)
+    }
+}
