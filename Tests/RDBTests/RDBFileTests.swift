@@ -1,7 +1,7 @@
 import MartletObjects
-import MartletRDB
 import Testing
 
+@testable import MartletRDB
 @testable import MartletRDBSamples
 
 @Suite struct RDBFileTests {
