@@ -58,11 +58,34 @@ func program(_ folder: String, _ dependencies: [String]) -> Target {
         name: folder, dependencies: modules(dependencies), swiftSettings: strict + optimised)
 }
 
+/// Injected bugs exist in debug builds, and in release builds made with `MARTLET_INJECTED_BUGS` in
+/// the environment. Other builds have neither the hooks nor the names of the bugs.
+let injection: [SwiftSetting] =
+    Context.environment["MARTLET_INJECTED_BUGS"] != nil
+    ? [.define("MARTLET_INJECTED_BUGS")]
+    : [
+        .define("MARTLET_INJECTED_BUGS", .when(configuration: .debug)),
+        .unsafeFlags(
+            ["-Xfrontend", "-disable-reflection-metadata"], .when(configuration: .release)),
+    ]
+
 extension Target {
+    func with(_ settings: [SwiftSetting]) -> Target {
+        swiftSettings = (swiftSettings ?? []) + settings
+        return self
+    }
+
     /// - Parameter inputs: folders of the target that only the plugin reads.
     func using(plugin: String, inputs: [String] = []) -> Target {
         plugins = [.plugin(name: plugin)]
         exclude += inputs
+        return self
+    }
+
+    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
+    func skippingExclusivityChecks() -> Target {
+        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
+        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
         return self
     }
 }
@@ -118,6 +141,7 @@ let package = Package(
         system("CZlib", package: "zlib1g-dev"),
 
         // Layer 0.
+        library("Injection").with(injection),
         library("Hashing", ["CXXHash"]),
         shared("Essentials"),
         shared("HashSlots"),
@@ -141,21 +165,28 @@ let package = Package(
         library("RDB", ["Essentials", "Objects"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
-        library("Consensus", ["Essentials"]),
+        library("Consensus", ["Essentials", "Injection"]),
         library(
             "Commands",
             [
                 "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
             ]),
-        library("Membership", ["Essentials", "Hashing", "Placement"]),
+        library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
         library("AccessControl", ["Commands", "Essentials", "Membership", "RESP"]),
         // Layer 3: pure.
         library(
+            "ControlPlane",
+            [
+                "Consensus", "Essentials", "Hashing", "Injection", "Membership", "PeerProtocol",
+                "Placement",
+            ]),
+        library(
             "Engine",
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "Essentials", "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RESP", "Records",
+                "Injection", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
+                "Records",
                 "Replication",
             ]),
         // Edges.
@@ -180,7 +211,8 @@ let package = Package(
             "Server",
             [
                 "AccessControl",
-                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus", "Engine",
+                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus",
+                "ControlPlane", "Engine",
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RESP",
@@ -189,11 +221,14 @@ let package = Package(
         library(
             "Simulator",
             [
-                "AntiEntropy", "Causality", "Commands", "Consensus", "Engine", "Essentials",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials",
                 "Hashing",
-                "Histories", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
+                "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
+                "RESP",
                 "Records",
-            ]),
+            ]
+        ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
@@ -215,8 +250,12 @@ let package = Package(
             ]),
         program(
             "martlet-sim",
-            ["Essentials", "MartletBuild", "Membership", "Placement", "Platform", "Simulator"]),
+            [
+                "Essentials", "Injection", "MartletBuild", "Membership", "Placement", "Platform",
+                "Simulator",
+            ]),
 
+        support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
         tests("EssentialsTests", ["Essentials", "Hashing"]),
@@ -231,7 +270,8 @@ let package = Package(
         tests(
             "CommandsTests",
             [
-                "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP", "TestSupport",
+                "Causality", "Commands", "Essentials", "Objects", "Placement", "RDB", "RESP",
+                "TestSupport",
             ]),
         tests(
             "MembershipTests", ["Essentials", "Membership", "Placement"], data: ["Interactions"]),
@@ -248,16 +288,17 @@ let package = Package(
         tests(
             "EngineTests",
             [
-                "AntiEntropy", "Causality", "Commands", "Consensus", "Engine", "Essentials",
-                "Membership", "Objects",
-                "PeerProtocol", "Placement", "RESP", "Records", "Replication", "Simulator",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
+                "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
+        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
-            "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
+            "StorageTests",
+            ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(
@@ -269,9 +310,10 @@ let package = Package(
         tests(
             "ServerTests",
             [
-                "Admin", "Causality", "Commands", "Consensus", "Engine", "Essentials", "Logging",
+                "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
+                "Essentials", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
-                "Server", "Settings", "Storage", "TestSupport",
+                "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),
         tests(
             "MartletClientTests",
@@ -291,9 +333,9 @@ let package = Package(
         tests(
             "FuzzTests",
             [
-                "Causality", "Commands", "Consensus", "Engine", "Essentials", "Hashing",
-                "Membership", "Objects", "PeerProtocol", "Placement", "RDB", "RDBSamples", "RESP",
-                "Records",
+                "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
+                "Hashing", "Membership", "Objects", "PeerProtocol", "Placement", "RDB",
+                "RDBSamples", "RESP", "Records",
             ]),
         tests("RepositoryTests", []),
     ]

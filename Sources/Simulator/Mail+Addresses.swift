@@ -1,3 +1,4 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -34,7 +35,6 @@ extension Mail {
                 addresses: MemberAddresses(
                     peer: cluster[index].listens, client: addresses.client, admin: addresses.admin))
         )
-        book.isStubborn = cluster.options.bug == .looksWhereWritten
         book.update(topology)
         return book
     }
@@ -87,10 +87,11 @@ extension Mail {
 
     /// Searches go on, and what is written down is put right.
     func tickAddresses(_ index: Int) {
-        for other in cluster.nodes.indices.map({ $0 + 1 }) {
-            for _ in 0..<Self.triesPerTick where !reaches(index, other) {
-                seek(other, from: index)
-            }
+        for other in 1...cluster.nodes.count
+        where !cluster.network.isOpen(Network.Way(from: index, to: other))
+            && areConnected(index, other)
+        {
+            for _ in 0..<Self.triesPerTick { seek(other, from: index) }
         }
         guard let process = cluster[index].process, cluster.timeNs >= process.tellAgainNs else {
             return

@@ -1,4 +1,5 @@
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletHistories
 internal import MartletMembership
@@ -8,8 +9,8 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// What checkers are told of, when it happens.
-enum Observation {
+/// What checkers are told of, when it happens. Indirect, because each is passed to all checkers.
+indirect enum Observation {
     /// A client has sent the request with this number, or has been answered.
     case submitted(UInt64)
     case answered(UInt64, Reply)

@@ -45,14 +45,14 @@ import Testing
         replica.answer(.differs(id: id, record: makeRecord(counter: 2)), from: 3)
         replica.commit()
         #expect(replica.replies == [.bulk([3])])
-        #expect(replica.plane.counters.recordsHealed == 1)
+        #expect(replica.plane.counters.recordsRepaired == 1)
         // What they hold is stored in its place.
         #expect(replica.stored == 1)
     }
 
     @Test func `a write on a healed record continues no actor that the record had`() throws {
         var replica = try makeReplica()
-        replica.request("k", .set([9], .plain), w: 1, timeoutMs: 1000)
+        replica.request("k", .set([9]), w: 1, timeoutMs: 1000)
         replica.failLoad()
         let id = try #require(replica.checks.last)
         // The fourth write was known here alone.
@@ -71,7 +71,7 @@ import Testing
     @Test(arguments: [PeerMessage.Refusal.unreadable, .overloaded])
     func `of two damaged copies the third heals each`(refusal: PeerMessage.Refusal) throws {
         var replica = try makeReplica()
-        replica.apply(.damageFound([], keys: [ObjectKey(key)]))
+        replica.apply(.corruptionFound([], keys: [ObjectKey(key)]))
         replica.failLoad()
         let id = try #require(replica.checks.last)
         replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 2)
@@ -84,7 +84,7 @@ import Testing
         var replica = try makeReplica()
         replica.request("k", r: 1, timeoutMs: 1000)
         replica.request("k", r: 2, timeoutMs: 1000)
-        replica.request("k", .set([9], .plain), w: 2, timeoutMs: 1000)
+        replica.request("k", .set([9]), w: 2, timeoutMs: 1000)
         replica.failLoad()
         let id = try #require(replica.checks.last)
         replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 2)
@@ -163,7 +163,7 @@ import Testing
             replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: 3)
         }
         #expect(replica.replies.map(\.isError) == [true])
-        #expect(replica.plane.counters.recordsHealed == 1)
+        #expect(replica.plane.counters.recordsRepaired == 1)
     }
 
     @Test func `nobody waits for silent replicas longer than a second`() throws {

@@ -14,7 +14,7 @@ import Testing
     func `a run is later than all that its directory knows of`(wallMs: UInt64) {
         var random = SeededRandom(seed: 1)
         for usedMs in [UInt64(0), 4000, 900_000] {
-            let life = Life.begin(wallMs: wallMs, usedMs: usedMs, using: &random)
+            let life = Incarnation.begin(wallMs: wallMs, usedMs: usedMs, using: &random)
             #expect(life > usedMs)
             #expect(life < Actor.epochMsMax)
         }
@@ -23,7 +23,7 @@ import Testing
     @Test func `two runs from one state of a directory differ`() {
         var random = SeededRandom(seed: 1)
         let lives = (0..<100).map { _ in
-            Life.begin(wallMs: 1000, usedMs: 61_000, using: &random)
+            Incarnation.begin(wallMs: 1000, usedMs: 61_000, using: &random)
         }
         #expect(Set(lives).count == lives.count)
     }
@@ -49,7 +49,7 @@ import Testing
         let earlier = Actor(node: node, epochMs: 1 << 30)
         // The second key is not told from those of this run by its epoch alone any more.
         for key in ["one", "other"] {
-            replica.request(key, .set([8], .plain), timeoutMs: 1000)
+            replica.request(key, .set([8]), timeoutMs: 1000)
             replica.load(record(earlier))
             let written = try Object(decoding: try #require(replica.records.last))
             #expect(written.context.highestCounter(of: earlier) == 1)
@@ -67,7 +67,7 @@ import Testing
         object.write(
             [7], seen: Sighting(), dot: Dot(actor: Actor(node: node, epochMs: 1 << 30), counter: 1),
             stamp: Timestamp(wallMs: 1))
-        replica.request("one", .set([8], .plain), timeoutMs: 1000)
+        replica.request("one", .set([8]), timeoutMs: 1000)
         replica.load(object.encoded())
         let written = try Object(decoding: try #require(replica.records.last))
         #expect(written.context.newestEpochMs(of: node) == horizonMs)

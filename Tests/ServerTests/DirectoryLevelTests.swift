@@ -1,9 +1,11 @@
 import MartletConsensus
+import MartletControlPlane
 import MartletEngine
 import MartletEssentials
 import MartletMembership
 import MartletSettings
 import MartletStorage
+import MartletTestStorage
 import Testing
 
 @testable import MartletServer

@@ -16,8 +16,13 @@ public struct KeyView: Sendable {
     public let deadlineMs: UInt64?
 
     /// Copies all elements.
+    public var value: Value { contents.value }
+}
+
+extension KeyView.Contents {
+    /// Copies all elements.
     public var value: Value {
-        switch contents {
+        switch self {
         case .string(let bytes): .string(bytes)
         case .hash(let hash): .hash(hash.allFields())
         case .set(let set): .set(set.allMembers())
@@ -28,6 +33,23 @@ public struct KeyView: Sendable {
 }
 
 extension Object {
+    /// The type of the value that is shown, expired or not, as `TYPE` replies it.
+    public var typeName: String {
+        switch collectionType {
+        case nil, .hyperLogLog: "string"
+        case .hash: "hash"
+        case .set: "set"
+        case .sortedSet: "zset"
+        case .list: "list"
+        }
+    }
+
+    /// Whether a client sees a value that string commands reject.
+    public func showsCollection(nowMs: UInt64) -> Bool {
+        guard let type = collectionType else { return false }
+        return type != .hyperLogLog && !isExpired(nowMs: nowMs)
+    }
+
     /// What a command sees at `nowMs`, or nil when the key is absent, deleted or expired.
     public func view(nowMs: UInt64) -> KeyView? {
         guard let table = shownTable else {
@@ -92,6 +114,11 @@ public struct SetView: Sendable {
     public var count: Int { table.cells.count }
 
     public func contains(_ member: [UInt8]) -> Bool { table.cell(named: member) != nil }
+
+    /// Changes whenever the member is added, also if it was present; nil if it is absent.
+    public func version(of member: [UInt8]) -> UInt64? {
+        table.cell(named: member)?.contentIdentity
+    }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
     public func member(at index: Int) -> [UInt8] { table.cells[index].name }

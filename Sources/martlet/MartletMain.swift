@@ -1,0 +1,13 @@
+internal import MartletPlatform
+internal import MartletServer
+
+/// The server: `martlet [FILE] [--NAME VALUE]…`.
+@main struct MartletMain {
+    static func main() {
+        StopSignals.hold()
+        HugePages.restartWithThem()
+        Signal.ignoreBrokenPipes()
+        ProcessFacts.boundFreeMemory()
+        Program.run(Array(ProgramArguments.all.dropFirst()))
+    }
+}
