@@ -109,7 +109,8 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            $0.group != .martlet
+            // Redis flags RESTORE-ASKING as an internal command for slot migration.
+            $0.group != .martlet && $0.name != "restore-asking"
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }

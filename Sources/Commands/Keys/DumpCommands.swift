@@ -37,6 +37,16 @@ enum DumpCommands {
                 DUMP.
                 """,
             run: .key(restore)),
+        // Martlet never redirects, so this is RESTORE. Nodes below the feature level of
+        // collections do not know its name, and could not run it when it is forwarded.
+        CommandSpec(
+            "restore-asking", arity: -4, group: .generic, since: "3.0.0",
+            flags: [.write, .denyoom],
+            categories: [.keyspace, .write, .slow, .dangerous],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update])],
+            complexity: "As for RESTORE.",
+            summary: "RESTORE, as MIGRATE sends it from a server in cluster mode.",
+            needsCollections: true, run: .key(restore)),
     ]
 
     private struct RestoreRequest {
