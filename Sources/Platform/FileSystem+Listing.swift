@@ -7,6 +7,11 @@ extension FileSystem {
         return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFREG
     }
 
+    public static func isDirectory(_ path: String) -> Bool {
+        var facts = stat()
+        return unsafe stat(path, &facts) == 0 && facts.st_mode & S_IFMT == S_IFDIR
+    }
+
     /// The names in a directory, in no particular order.
     public static func names(in path: String) throws(PlatformError) -> [String] {
         guard let directory = unsafe opendir(path) else {
