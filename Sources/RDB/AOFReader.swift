@@ -21,7 +21,7 @@ public struct AOFCommand: Sendable, Equatable {
     }
 }
 
-/// Reads the commands of an AOF: RESP arrays of bulk strings, and comment lines that start with `#`.
+/// Reads the commands of an AOF: RESP arrays of bulk strings, between `#` comment lines.
 ///
 /// `SELECT`, `MULTI` and `EXEC` are interpreted here. As in Redis, a transaction counts only once
 /// its `EXEC` has been read.
@@ -76,7 +76,7 @@ public struct AOFReader: Sendable {
     }
 
     private func readCommand(from input: inout RDBInput) throws -> AOFCommand? {
-        while try input.peek(1) == [UInt8(ascii: "#")] { _ = try Self.readLine(from: &input) }
+        while try input.peek(1) == [UInt8(ascii: "#")] { _ = try Self.readToLineEnd(from: &input) }
         guard try !input.isAtEnd() else { return nil }
         let count = try Self.readNumber(after: "*", from: &input)
         guard count > 0 else { throw RDBError.corrupt("empty command") }
@@ -103,12 +103,12 @@ public struct AOFReader: Sendable {
         after marker: Unicode.Scalar, from input: inout RDBInput
     ) throws -> UInt64 {
         guard try input.readByte() == UInt8(ascii: marker),
-            let number = Int64(decimal: try readLine(from: &input)), number >= 0
+            let number = Int64(decimal: try readToLineEnd(from: &input)), number >= 0
         else { throw RDBError.corrupt("expected a command") }
         return UInt64(number)
     }
 
-    private static func readLine(from input: inout RDBInput) throws -> [UInt8] {
+    private static func readToLineEnd(from input: inout RDBInput) throws -> [UInt8] {
         var line: [UInt8] = []
         while case let byte = try input.readByte(), byte != UInt8(ascii: "\n") {
             guard line.count < lineSizeMax else { throw RDBError.corrupt("a line is too long") }

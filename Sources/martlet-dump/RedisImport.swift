@@ -78,6 +78,7 @@ struct RedisImport {
                 // The mark stays before a rejected key, so that a resumed run reports that too.
                 if let markPath, writes.isEmpty, !writes.hasRejections {
                     let mark = identity + String(count)
+                    // If the directory is not writable, `--resume` starts from the beginning.
                     try? FileSystem.writeAtomically(mark.storedBytes, to: markPath)
                 }
             case .command(let command):
