@@ -109,8 +109,8 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            // Redis 7.0 lacks the commands from Valkey 9.
-            $0.group != .martlet && !$0.since.hasPrefix("9.")
+            // Redis 7.0 lacks the commands from Valkey 9, and flags RESTORE-ASKING as internal.
+            $0.group != .martlet && !$0.since.hasPrefix("9.") && $0.name != "restore-asking"
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }
