@@ -87,6 +87,8 @@ extension ClientError.Code {
     public static let wrongPassword = Self(rawValue: "WRONGPASS")
     /// The ACL user may not run the command, or not on these keys.
     public static let noPermission = Self(rawValue: "NOPERM")
+    /// The key holds another data type than the command works on.
+    public static let wrongType = Self(rawValue: "WRONGTYPE")
     /// The command, or one of its arguments, is wrong.
     public static let invalid = Self(rawValue: "ERR")
 

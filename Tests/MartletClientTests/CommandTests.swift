@@ -11,16 +11,21 @@ import Testing
     private static let equivalents = [
         "setex": "set", "psetex": "set", "setnx": "set", "incr": "incrby", "decr": "decrby",
         "expire": "pexpire", "expireat": "pexpireat", "ttl": "pttl", "expiretime": "pexpiretime",
-        "unlink": "del",
+        "unlink": "del", "hexpire": "hpexpire", "hexpireat": "hpexpireat", "httl": "hpttl",
+        "hexpiretime": "hpexpiretime",
+    ]
+
+    private static let dataGroups: [CommandGroup] = [
+        .string, .bitmap, .generic, .martlet, .hash, .set, .sortedSet, .list, .hyperloglog, .geo,
     ]
 
     @Test func `every command on data has a function`() async throws {
-        var names: Set<String> = []
+        var names = Set(CollectionCase.all.map(\.name))
         for item in CommandCase.all { names.insert(try await item.spec().name) }
         for words in CommandCase.all.map({ $0.words.split(separator: " ") })
         where words[0] == "DGLOBAL" { names.insert(words[1].lowercased()) }
         for spec in CommandTable.all.flatMap({ $0.subcommands.isEmpty ? [$0] : $0.subcommands })
-        where [.string, .bitmap, .generic, .martlet].contains(spec.group) {
+        where Self.dataGroups.contains(spec.group) {
             // The client says the first two by itself.
             // The last two are about all that a connection does, which is many callers' here.
             let isLeftOut =
@@ -28,6 +33,8 @@ import Testing
                 || ["dcall", "ringwatch", "consistency", "wait"].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
                 || ["dexport", "dimport"].contains(spec.name)
+                // Redis' own debugging aids.
+                || ["pfdebug", "pfselftest"].contains(spec.name)
             let name = Self.equivalents[spec.name] ?? spec.name
             #expect(isLeftOut || names.contains(name), "there is no \(spec.name)")
         }
@@ -67,6 +74,26 @@ import Testing
         for reply in [Reply.double(1), .array([.array([.null])]), .map([.null, .null])] {
             let client = Martlet(carrier: Recorder([reply]))
             await #expect(throws: ClientError.self) { _ = try await item.run(client) }
+        }
+    }
+
+    @Test func `nodes parse collection commands, and agree on their first key and on writes`()
+        async throws
+    {
+        for spec in CommandTable.all {
+            for item in CollectionCase.all where item.name == spec.name {
+                let sent = try await item.run(CollectionCase.parse(item.reply)).sent
+                var parser = RequestParser()
+                parser.append(sent.bytes)
+                #expect(parser.next() == .command)
+                var id: CommandID?
+                if case .failure(let error) = Invocation.interpret(parser, command: &id) {
+                    Issue.record("\(item.command): \(error)")
+                }
+                #expect(sent.isRead == !spec.flags.contains(.write), "\(item.command)")
+                let first = try #require(CommandTable.keys(in: item.arguments).first)
+                #expect(sent.slot == MartletHashSlots.slot(of: first), "\(item.command)")
+            }
         }
     }
 

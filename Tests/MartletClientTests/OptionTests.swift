@@ -37,11 +37,14 @@ import Testing
     @Test func `the client finds the same first key as the nodes`() {
         for spec in CommandTable.all.flatMap({ $0.subcommands.isEmpty ? [$0] : $0.subcommands }) {
             let name = spec.name.split(separator: "|").map { Array($0.utf8) }
-            let words = name + (spec.name.hasSuffix("|help") ? [] : [[1], [2], [3], [4]])
+            // Numbers, because some commands take a key count.
+            let rest = [2, 3, 4, 5].map(\.storedBytes)
+            let words = name + (spec.name.hasSuffix("|help") ? [] : rest)
             // It is sent on a connection of its own.
             guard spec.name != "watch" else { continue }
-            #expect(
-                CommandShape.key(in: words) == CommandTable.keys(in: words).first, "\(spec.name)")
+            let keys = CommandTable.keys(in: words)
+            #expect(CommandShape.key(in: words) == keys.first, "\(spec.name)")
+            #expect(keys.count < 2 || CommandShape.mayUseSeveralKeys(words), "\(spec.name)")
         }
     }
 

@@ -1,7 +1,8 @@
 extension Pipeline {
     /// A command for a pipeline or a transaction, with the type of its result.
     ///
-    /// Each function does what ``Martlet``'s function of the same name does.
+    /// Each function does what ``Martlet``'s function of the same name does. An empty list of
+    /// fields, members or elements is sent as it is, and the node rejects most such commands.
     public struct Operation<Value>: Sendable {
         let words: [[UInt8]]
         let key: Key?

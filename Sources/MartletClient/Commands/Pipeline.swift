@@ -30,6 +30,11 @@ public struct Pipeline: Sendable {
     private var bytes: [UInt8] = []
     private var steps: [Step] = []
     private(set) var isRead = true
+    private var hasMultiKeyCommand = false
+
+    /// Whether it may be divided among nodes. Commands are divided by their first key, so one with
+    /// more keys could overtake a write to the others, or be overtaken.
+    var isDivisible: Bool { isRead || !hasMultiKeyCommand }
 
     public init() {
         // A small one does not grow ten times on its way there.
@@ -70,6 +75,7 @@ public struct Pipeline: Sendable {
 
     mutating func append(_ words: [[UInt8]], on key: Key?, isRead: Bool) {
         let key = key ?? CommandShape.key(in: words).map { Key($0) }
+        if CommandShape.mayUseSeveralKeys(words) { hasMultiKeyCommand = true }
         append(words.count, on: key, isRead: isRead, valueCount: CommandShape.valueCount(of: words))
         {
             for word in words { $0.appendWord(word) }
@@ -202,7 +208,8 @@ public struct Pipeline: Sendable {
 
 extension Martlet {
     /// Sends all commands at once, divided among the nodes that hold their keys, and returns a
-    /// response for each, in their order. Those on one key take effect in that order, too.
+    /// response for each, in their order. Those on one key take effect in that order, too. To
+    /// keep that order, a pipeline that writes and has a multi-key command goes to a single node.
     ///
     /// It is no transaction: each command succeeds, or has a ``Response/error(_:)``, by itself, and
     /// is not repeated then.
@@ -211,7 +218,7 @@ extension Martlet {
             throw ClientError(.misuse, "the writes of a pipeline take no tokens", .notDone)
         }
         guard pipeline.count > 0 else { return [] }
-        guard let slots = carrier.slots, !slots.isEverywhere else {
+        guard let slots = carrier.slots, !slots.isEverywhere, pipeline.isDivisible else {
             return await pipeline.send(nil, by: self)
         }
         return await withTaskGroup(of: ([Int], [Response]).self) { group in

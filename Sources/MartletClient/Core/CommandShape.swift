@@ -9,7 +9,7 @@ enum CommandShape {
         "dglobal", "discard", "echo", "exec", "flushall", "flushdb", "function", "hello", "info",
         "keys", "lastsave", "latency", "module", "multi", "ping", "pubsub", "quit", "randomkey",
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
-        "slowlog", "time", "unwatch", "wait", "monitor",
+        "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest",
     ]
 
     /// The first key of the command; nil if it has none.
@@ -17,22 +17,57 @@ enum CommandShape {
         guard words.count > 1 else { return nil }
         let keyword = Keyword(words[0])
         switch keyword {
-        case "bitop", "object": return words.count > 2 ? words[2] : nil
+        // The key follows an operation, a subcommand or the number of keys.
+        case "bitop", "object", "pfdebug", "lmpop", "sintercard", "zdiff", "zinter", "zintercard",
+            "zmpop", "zunion":
+            return words.count > 2 ? words[2] : nil
         case "memory": return words.count > 2 && Keyword(words[1]) == "usage" ? words[2] : nil
         default: return keyless.contains(keyword) ? nil : words[1]
         }
     }
 
-    /// How many stored values the reply can hold.
+    private static let multiKey: Set<Keyword> = [
+        "bitop", "copy", "geosearchstore", "lcs", "lmove", "lmpop", "pfmerge", "rename", "renamenx",
+        "rpoplpush", "sdiff", "sdiffstore", "sinter", "sintercard", "sinterstore", "smove", "sort",
+        "sort_ro", "sunion", "sunionstore", "zdiff", "zdiffstore", "zinter", "zintercard",
+        "zinterstore", "zmpop", "zrangestore", "zunion", "zunionstore",
+    ]
+
+    /// Whether the command may read or write other keys than its first.
+    static func mayUseSeveralKeys(_ words: [[UInt8]]) -> Bool {
+        guard let name = words.first else { return false }
+        let keyword = Keyword(name)
+        switch keyword {
+        case "del", "exists", "mget", "pfcount", "touch", "unlink": return words.count > 2
+        case "mset", "msetnx": return words.count > 3
+        // `GEORADIUSBYMEMBER` is too long for a keyword.
+        default: return multiKey.contains(keyword) || Keyword(Array(name.prefix(9))) == "georadius"
+        }
+    }
+
+    /// The commands that return elements of one collection.
+    private static let returningElements: Set<Keyword> = [
+        "georadius", "georadius_ro", "geosearch", "hget", "hgetall", "hgetdel", "hgetex", "hkeys",
+        "hmget", "hrandfield", "hscan", "hvals", "lindex", "lmove", "lmpop", "lpop", "lrange",
+        "rpop", "rpoplpush", "sdiff", "sinter", "smembers", "sort", "sort_ro", "spop",
+        "srandmember", "sscan", "zdiff", "zinter", "zmpop", "zpopmax", "zpopmin", "zrandmember",
+        "zrange", "zrangebylex", "zrangebyscore", "zrevrange", "zrevrangebylex", "zscan",
+    ]
+
+    /// How many stored values the reply can hold. A collection counts as one value.
     static func valueCount(of words: [[UInt8]]) -> Int {
         guard let name = words.first else { return 0 }
-        switch Keyword(name) {
-        case "mget": return words.count - 1
+        let keyword = Keyword(name)
+        switch keyword {
+        case "mget", "sunion": return words.count - 1
+        case "zunion":
+            let keyCount = words.dropFirst().first.flatMap { Int(storedBytes: $0) } ?? 0
+            return max(0, min(keyCount, words.count - 2))
         case "get", "getdel", "getex", "getset", "getrange", "substr", "dump", "lcs", "dget",
             "dexport", "dcall", "dglobal", "keys", "scan":
             return 1
         case "set": return words.dropFirst(3).contains { Keyword($0) == "get" } ? 1 : 0
-        default: return 0
+        default: return returningElements.contains(keyword) ? 1 : 0
         }
     }
 
