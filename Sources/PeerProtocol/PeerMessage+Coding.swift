@@ -196,8 +196,8 @@ extension PeerMessage {
                 wantsDurability: wantsDurability, record: try reader.readSized())
         case Kind.handoff:
             self = .handoff(id: id, entries: try reader.readEntries())
-        case Kind.tree: self = .tree(id: id, try TreeQuestion(from: &reader))
-        case Kind.treeTold: self = .treeTold(id: id, try TreeAnswer(from: &reader))
+        case Kind.tree: self = .tree(id: id, try TreeRequest(from: &reader))
+        case Kind.treeTold: self = .treeTold(id: id, try TreeResponse(from: &reader))
         case Kind.hintsWanted: self = .hintsWanted(id: id, key: try PeerKey(from: &reader))
         case Kind.hintsKept: self = .hintsKept(id: id, hints: try reader.readHints())
         case Kind.handedOver:

@@ -22,8 +22,8 @@ public enum PeerMessage: Sendable, Equatable {
     case handoff(id: UInt64, entries: [HandoffEntry])
     /// Which hints do you keep of this key? Answer `hintsKept`.
     case hintsWanted(id: UInt64, key: PeerKey)
-    /// How does what you hold of a partition differ from this? Answer `treeTold`.
-    case tree(id: UInt64, TreeQuestion)
+    /// A `MaintenanceRequest` about a partition; answer `treeTold`.
+    case tree(id: UInt64, TreeRequest)
     /// By which topology do you serve now? Answer `epochTold`.
     case epochWanted(id: UInt64)
     /// Do you hold the object with this fingerprint? Answer `same` or `differs`.
@@ -40,7 +40,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// All but those refused are stored; so many bytes may now be under way.
     case handedOver(id: UInt64, windowBytes: UInt64, refused: [HandoffRefusal])
     case hintsKept(id: UInt64, hints: [KeptHint])
-    case treeTold(id: UInt64, TreeAnswer)
+    case treeTold(id: UInt64, TreeResponse)
     case epochTold(id: UInt64, epoch: UInt64)
     case same(id: UInt64)
     /// The sender's own object, empty when it has none.

@@ -71,8 +71,10 @@ struct Governance {
             checkInspections(index)
         case .gather(let node):
             guard let shards = cluster[index].process?.shards else { return }
-            var progress = shards[0].plane.healing.moveProgress
-            for shard in shards.dropFirst() { progress.join(shard.plane.healing.moveProgress) }
+            var progress = shards[0].plane.maintenanceStatus.moveProgress
+            for shard in shards.dropFirst() {
+                progress.join(shard.plane.maintenanceStatus.moveProgress)
+            }
             control(.gathered(progress, for: node), at: index)
         case .accepted(let id):
             cluster.trace.note(.control, name, "change \(id.rawValue) is made")

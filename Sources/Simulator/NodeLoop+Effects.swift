@@ -69,7 +69,8 @@ extension NodeLoop {
         switch effect {
         case .reply(let origin, let reply, _): deliver(reply, to: origin)
         case .send(let node, let message, let view, _):
-            if case .handoff(let id, let entries) = message, HealingStatus.isRepair(handoff: id) {
+            if case .handoff(let id, let entries) = message, MaintenanceStatus.isRepair(handoff: id)
+            {
                 for entry in entries {
                     let (target, key) = (Int(node.rawValue), ObjectKey(entry.key))
                     cluster.observer?(

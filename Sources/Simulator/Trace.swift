@@ -84,7 +84,7 @@ struct Trace {
         case .write(let id, let key, let wantsDurability, let record, _, _):
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)
-            let repair = HealingStatus.isRepair(write: id) ? "repair" : "write"
+            let repair = MaintenanceStatus.isRepair(write: id) ? "repair" : "write"
             return "\(repair) \(Text.show(key.bytes)) = \(object)"
                 + (wantsDurability ? ", durably" : "")
         case .check(let id, let key, _, _):

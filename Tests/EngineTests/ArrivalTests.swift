@@ -54,7 +54,7 @@ import Testing
 
     @Test func `chunks that wait are all merged`() throws {
         var replica = try Replica()
-        let chunks = HintReceiver.chunksFew + 6
+        let chunks = HandoffReceiver.chunksFew + 6
         for id in 1...UInt64(chunks) { replica.receive(chunk(id: id)) }
         for _ in 0..<20 * chunks {
             settle(&replica)

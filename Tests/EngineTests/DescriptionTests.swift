@@ -87,7 +87,7 @@ import Testing
         let cluster = try Cluster()
         cluster.network.rules[Network.Way(from: 2, to: 1)] = .lose
         let key = ObjectKey(Array("k".utf8))
-        for token in 1...UInt64(KeyInquiries.countMax + 1) {
+        for token in 1...UInt64(Explain.countMax + 1) {
             cluster.post(
                 .descriptionWanted(key, token: token, timeoutMs: 500), to: 1, shard: 0)
         }
@@ -98,7 +98,7 @@ import Testing
                 description.replicas.allSatisfy { $0.copy == .unknown(.refused(.overloaded)) }
             })
         cluster.wait(ms: 520)
-        #expect(cluster.descriptions.count == KeyInquiries.countMax + 1)
+        #expect(cluster.descriptions.count == Explain.countMax + 1)
     }
 
     @Test func `a changed limit counts at once`() throws {

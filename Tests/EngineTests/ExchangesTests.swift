@@ -14,9 +14,8 @@ import Testing
     private static let second: UInt64 = 1_000_000_000
     private static let peer = NodeNumber(rawValue: 2)
 
-    private var exchanges = Exchanges()
+    private var exchanges = AntiEntropy()
     private var store: ReplicaStore
-    private var shared = MaintenanceContext()
     private var context: ShardContext
 
     init() throws {
@@ -28,7 +27,7 @@ import Testing
         context.now = Now(monotonicNs: 100 * Self.second, wallMs: 1)
         store = ReplicaStore(settings, topology.partitioning)
         context.routing.setReachable(Self.peer, true)
-        exchanges.partners = [Self.peer: 1]
+        exchanges.pairs.shardCounts = [Self.peer: 1]
     }
 
     private var nowNs: UInt64 { context.now.monotonicNs }
@@ -36,14 +35,15 @@ import Testing
     /// What the peer is asked after so long.
     private mutating func questions(
         afterMs ms: UInt64 = 0
-    ) -> [(id: UInt64, question: TreeQuestion)] {
+    ) -> [(id: UInt64, question: TreeRequest)] {
         context.effects = []
         context.now.monotonicNs += ms * 1_000_000
-        exchanges.tick(Offers(), &shared, &store, &context)
+        exchanges.beginTick(&store, &context)
+        exchanges.tick((), &store, &context)
         return context.effects.compactMap(Self.question)
     }
 
-    private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeQuestion)? {
+    private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeRequest)? {
         guard case .send(peer, .tree(let id, let question), _, _) = effect else { return nil }
         return (id, question)
     }
@@ -52,10 +52,14 @@ import Testing
     @discardableResult
     private mutating func answer(
         _ id: UInt64, differing: [UInt16]
-    ) -> (id: UInt64, question: TreeQuestion)? {
+    ) -> (id: UInt64, question: TreeRequest)? {
         context.effects = []
-        exchanges.noteCompared(id, differing, &shared, &store, &context)
+        receive(AntiEntropyResponse.differing(differing).message(id: id), id)
         return context.effects.compactMap(Self.question).first
+    }
+
+    private mutating func receive(_ message: PeerMessage, _ id: UInt64) {
+        exchanges.receive(PeerResponse(id: id, node: Self.peer, message: message), &store, &context)
     }
 
     private func pair(_ partition: PartitionID) -> RepairPair? {
@@ -69,7 +73,7 @@ import Testing
         for _ in 0..<1000 {
             guard let (id, question) = questions(afterMs: 10).first else { continue }
             if case .roots = question {
-                exchanges.noteCompared(id, [0], &shared, &store, &context)
+                answer(id, differing: [0])
             } else {
                 let position = Position(rawValue: question.position)
                 return (id, context.routing.partitioning.partition(of: position))
@@ -116,10 +120,10 @@ import Testing
     @Test mutating func `an exchange that the other's absence overtakes verifies nothing`() throws {
         let (id, partition) = try begin()
         context.now.monotonicNs += Self.second
-        exchanges.hurry(to: Self.peer, partition, nowNs)
-        exchanges.noteCompared(id, [], &shared, &store, &context)
+        exchanges.pairs.noteMissedWrites(of: Self.peer, in: partition, nowNs)
+        answer(id, differing: [])
         #expect(pair(partition)?.isVerified == false)
-        #expect(shared.notices.nextSequence == .max)
+        #expect(exchanges.outbox.nextSequence == .max)
     }
 
     /// Where leaves have many keys, to read all of them for one that differs would be felt.
@@ -161,14 +165,14 @@ import Testing
     @Test mutating func `what holds a pair back is named`() throws {
         let (id, partition) = try begin()
         #expect(pair(partition)?.obstacle == .isDue)
-        exchanges.fail(id, &context)
+        receive(.refused(id: id, .unreadable), id)
         #expect(pair(partition)?.obstacle == .unanswered)
-        exchanges.partners = [:]
+        exchanges.pairs.shardCounts = [:]
         #expect(pair(partition)?.obstacle == .knowsNoTrees)
         context.routing.setReachable(Self.peer, false)
         #expect(pair(partition)?.obstacle == .unreachable)
         let sum = try #require(
-            RepairFigures.sum(exchanges.shown(store, context)).first {
+            RepairStatistics.sum(exchanges.shown(store, context)).first {
                 $0.peer == Self.peer
             })
         #expect(sum.heldBack == sum.partitions)

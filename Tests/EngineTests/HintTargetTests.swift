@@ -33,7 +33,7 @@ import Testing
         // While no replica can be reached, they are kept.
         replica.wait(ms: 1000)
         #expect(replica.hintScans.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.records == 1)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.records == 1)
 
         replica.openLinks()
         replica.wait(ms: 20)
@@ -43,7 +43,7 @@ import Testing
         #expect(handoff.entries == [HandoffEntry(key: key, record: record)])
         replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []))
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.records == 0)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.records == 0)
         // Nothing more is offered to anybody.
         replica.wait(ms: 60_000)
         #expect(replica.handoffs.count == 1)
@@ -66,7 +66,7 @@ import Testing
         #expect(replica.records == [record])
         #expect(replica.handoffs.isEmpty)
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.allSatisfy { $0.records == 0 })
+        #expect(replica.plane.maintenanceStatus.hintStatistics.allSatisfy { $0.records == 0 })
     }
 
     /// While it is one of the replicas yet, whoever is to follow it waits for them.
@@ -126,7 +126,7 @@ import Testing
         replica.receive(.handedOver(id: third.id, windowBytes: 1 << 20, refused: []))
         replica.wait(ms: 20)
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.isDelivering == false)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.isDelivering == false)
     }
 
     @Test func `hints that cannot be read do not hold up those of other partitions`() throws {
@@ -150,7 +150,7 @@ import Testing
         let handoff = try #require(replica.handoffs.first)
         #expect(handoff.entries.map(\.key) == [PeerKey(keys[1])])
         replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 20, refused: []))
-        let figures = try #require(replica.plane.healing.hintFigures.first)
+        let figures = try #require(replica.plane.maintenanceStatus.hintStatistics.first)
         #expect(figures.records == 1)
         #expect(figures.dirty.count == 1)
         // It is tried again, after a pause.

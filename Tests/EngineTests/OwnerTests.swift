@@ -18,7 +18,6 @@ import Testing
     private var context: ShardContext
     private var store: ReplicaStore
     private var shared = CoordinationContext()
-    private var jobs = MaintenanceContext()
     private let token = WaiterToken(owner: .coordination, number: 9)
     /// One that this node holds, with `peers`, and one that it does not.
     private let key: ObjectKey
@@ -165,7 +164,7 @@ import Testing
     }
 
     @Test mutating func `the deliverer of hints removes one when its target has it`() throws {
-        var deliverer = HintDeliverer()
+        var deliverer = HintedHandoff()
         keepHint()
         var stored: [Record] = []
         for case .write(.put(.hints, HintRecord.key(peers[1], key), let value)) in context.effects {
@@ -175,25 +174,27 @@ import Testing
         for _ in 0..<500 where sent.isEmpty {
             context.effects = []
             context.now.monotonicNs += 10_000_000
-            deliverer.tick(&store, &context)
+            deliverer.tick((), &store, &context)
             for case .scan(_, _, _, let token, _) in context.effects {
                 deliverer.finishScan(
-                    token.number, .chunk(stored, next: nil), &jobs, &store, &context)
+                    token, .chunk(stored, next: nil), &store, &context)
             }
         }
         guard case (peers[1], .handoff(let id, let entries))? = sent.first else {
             throw Failure.unexpected
         }
         #expect(entries.map(\.record) == [record] && context.counters.hintsDelivered == 0)
-        deliverer.noteHandedOver(id, windowBytes: 1 << 20, [], &jobs, &store, &context)
+        let response = PeerMessage.handedOver(id: id, windowBytes: 1 << 20, refused: [])
+        deliverer.receive(PeerResponse(id: id, node: peers[1], message: response), &store, &context)
         #expect(context.counters.hintsDelivered == 1)
     }
 
     @Test mutating func `the receiver of hints merges them, and answers after an fsync`() throws {
-        var receiver = HintReceiver()
+        var receiver = HandoffReceiver()
         let handle = try load()
         let entries = [HandoffEntry(key: PeerKey(key), record: record)]
-        receiver.receive(9, entries, link: LinkID(rawValue: 7), &jobs, &store, &context)
+        let handoff = IncomingHandoff(link: LinkID(rawValue: 7), id: 9, entries: entries)
+        receiver.serve(handoff, &store, &context)
         #expect(store.copy(of: handle).encoded() == record)
         #expect(holdsOfAnswers == [Hold(batch: 1, isDurable: true)])
     }

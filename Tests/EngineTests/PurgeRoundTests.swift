@@ -41,7 +41,8 @@ import Testing
     }
 
     private func obstacles(_ node: Int, _ cluster: Cluster) -> [PurgeObstacle] {
-        cluster[node].process?.shards[0].plane.healing.purgeFigures.heldBack.map(\.obstacle) ?? []
+        cluster[node].process?.shards[0].plane.maintenanceStatus.purgeStatistics.heldBack.map(
+            \.obstacle) ?? []
     }
 
     private func setRest(ms: UInt64, _ cluster: Cluster) {
@@ -99,7 +100,8 @@ import Testing
         cluster.wait(ms: 8000)
         #expect(records(cluster) == [0, 0, 0])
         for node in cluster.nodes {
-            let cutMs = node.process?.shards[0].plane.healing.watermarkMs(at: key("k").position)
+            let cutMs = node.process?.shards[0].plane.maintenanceStatus.watermarkMs(
+                at: key("k").position)
             #expect(aheadMs...cluster.now(node.index).wallMs ~= cutMs ?? 0)
         }
     }

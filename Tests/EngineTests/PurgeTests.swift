@@ -56,7 +56,7 @@ import Testing
         cluster.crash(3, losesPower: losesPower)
         cluster.wait(ms: 30_000)
         #expect(held(by: 1, cluster) == Self.keys.count)
-        #expect(cluster[1].process?.shards[0].plane.healing.heldBack.isEmpty == false)
+        #expect(cluster[1].process?.shards[0].plane.maintenanceStatus.heldBack.isEmpty == false)
         cluster.start(3)
         cluster.wait(ms: 20_000)
         #expect((1...3).allSatisfy { held(by: $0, cluster) == 0 })

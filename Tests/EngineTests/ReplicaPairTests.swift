@@ -36,7 +36,7 @@ import Testing
 
     @Test mutating func `what was verified before a doubt is not so after it`() {
         pair.noteEqual(asOf: 10)
-        pair.doubt(20)
+        pair.invalidate(20)
         #expect(!pair.isVerified)
         pair.noteEqual(asOf: 15)
         #expect(!pair.isVerified)
@@ -44,22 +44,22 @@ import Testing
         #expect(pair.isVerified(sinceNs: 20))
         #expect(!pair.isVerified(sinceNs: 21))
         // When both were last the same is told all the same.
-        pair.doubt(30)
+        pair.invalidate(30)
         #expect(pair.shown(obstacle: nil, periodNs: Self.periodNs, 40).equalNs == 20)
     }
 
     @Test mutating func `who has not heard of a topology yet is soon asked again`() {
         var pauses: [UInt64] = []
         for _ in 0..<8 {
-            pair.noteFailure(isLag: true, 1000)
+            pair.noteFailure(isTransient: true, 1000)
             pauses.append((pair.dueNs - 1000) / 1_000_000)
         }
         #expect(pauses == [50, 100, 200, 400, 800, 1600, 2000, 2000])
         pair.noteEqual(asOf: 10)
-        pair.noteFailure(isLag: true, 0)
+        pair.noteFailure(isTransient: true, 0)
         #expect(pair.dueNs == 50_000_000)
-        pair.noteFailure(isLag: false, 0)
-        #expect(pair.dueNs == Exchanges.againNs)
+        pair.noteFailure(isTransient: false, 0)
+        #expect(pair.dueNs == AntiEntropy.retryNs)
     }
 
     /// A key that is written to all the time would otherwise be compared three times a second.

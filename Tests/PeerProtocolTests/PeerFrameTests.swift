@@ -70,7 +70,7 @@ import Testing
     /// Whoever takes them in goes through them in their order.
     @Test func `places that do not ascend are refused`() {
         for places in [[3, 3], [3, 2]] as [[UInt16]] {
-            for answer in [TreeAnswer.differing(places), .wanted(places, until: [])] {
+            for answer in [TreeResponse.differing(places), .wanted(places, until: [])] {
                 let payload = Array(PeerSamples.frame([.treeTold(id: 1, answer)])[12...])
                 #expect(PeerSamples.messages(payload) == nil)
             }

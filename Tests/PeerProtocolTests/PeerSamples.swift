@@ -34,13 +34,13 @@ enum PeerSamples {
             id: 21,
             .sums(
                 position: 5, scale: 0, span: 32,
-                [TreeNode(first: 1, mark: 0x0102_0304), TreeNode(first: 65, mark: .max)])),
+                [TreeNode(first: 1, digest: 0x0102_0304), TreeNode(first: 65, digest: .max)])),
         .tree(
             id: 1 << 40,
             .sums(
                 position: 5, scale: 3, span: 1,
-                [TreeNode(first: 1, mark: 0x0102_0304), TreeNode(first: 2, mark: 7)])),
-        .tree(id: 4, .roots(position: 5, [PartitionRoot(partition: 258, mark: .max)])),
+                [TreeNode(first: 1, digest: 0x0102_0304), TreeNode(first: 2, digest: 7)])),
+        .tree(id: 4, .roots(position: 5, [PartitionRoot(partition: 258, digest: .max)])),
         .tree(
             id: 22,
             .keys(position: 6, from: [1], to: [2, 3], .insisting, scale: 2, digests: [4])),

@@ -39,7 +39,7 @@ extension DataPlane {
             case (.coordination, .failed(let failure)):
                 coordination.fail(waiter.token, failure, &context)
             case (.maintenance, .failed(let failure)):
-                maintenance.fail(waiter.token, failure, &context)
+                maintenance.fail(waiter.token, failure, &store, &context)
             }
         }
         if case .loaded(let handle) = report.outcome {

@@ -70,8 +70,8 @@ extension DataPlane {
     public var areWritesHeld: Bool { coordination.areWritesHeld }
 
     /// How far replicas are known to be the same. Copies much: not for every pass.
-    public var healing: HealingStatus {
-        HealingStatus(
+    public var maintenanceStatus: MaintenanceStatus {
+        MaintenanceStatus(
             maintenance: maintenance, inFlight: coordination, store: store, context: context)
     }
 

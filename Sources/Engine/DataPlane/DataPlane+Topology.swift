@@ -29,7 +29,7 @@ extension DataPlane {
             deliverReports()
             coordination.restart(interrupted, &store, &context)
         }
-        maintenance.follow(change, isSplit: split != nil, &store, &context)
+        maintenance.follow(change, &store, &context)
         for one in early.take() {
             receive(
                 one.late(nowNs: context.now.monotonicNs), from: one.node, link: one.link, one.header
@@ -50,7 +50,7 @@ extension DataPlane {
     /// connection's order. Forwarded commands go on: only their coordinators know their outcome.
     mutating func interrupt(_ change: Routing.Change) -> [Arrival] {
         store.dots.endFallbackWrites()
-        maintenance.interrupt(change, &context)
+        maintenance.interrupt(change, &store, &context)
         coordination.beginInterrupt(change)
         var interrupted = cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
         interrupted += coordination.interruptRounds(change, &store, &context)
@@ -65,7 +65,7 @@ extension DataPlane {
             switch waiter.token.owner {
             case .coordination:
                 commands += coordination.cancel(waiter.token, isFlush: isFlush, &context)
-            case .maintenance: maintenance.fail(waiter.token, nil, &context)
+            case .maintenance: maintenance.fail(waiter.token, nil, &store, &context)
             }
         }
         return commands

@@ -112,7 +112,7 @@ public struct DataPlane: Sendable {
         let nowNs = context.now.monotonicNs
         context.pacer.tick(nowNs: nowNs)
         context.work.tick(nowNs: nowNs)
-        maintenance.verify(&store, &context)
+        maintenance.beginTick(&store, &context)
         coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {
             dispatch(one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)

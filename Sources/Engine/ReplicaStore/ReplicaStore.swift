@@ -16,6 +16,7 @@ struct ReplicaStore: Sendable {
     var cache: ObjectCache
     var loads = LoadQueue()
     var scans = RangeScans()
+    var purgeCredit = PurgeCredit()
     var dots: DotSource
     var trees: Forest
     var hints = HintStore()

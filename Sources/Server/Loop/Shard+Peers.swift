@@ -100,7 +100,7 @@ extension Shard: PeerHost {
             case nil:
                 self?.loop.after(ms: Self.treesPauseMs) {
                     guard let self, self.dataPlane.canReach(node),
-                        !self.dataPlane.healing.comparesTrees(with: node)
+                        !self.dataPlane.maintenanceStatus.comparesTrees(with: node)
                     else { return }
                     self.askForTrees(node)
                 }

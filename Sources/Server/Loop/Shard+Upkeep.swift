@@ -13,7 +13,7 @@ extension Shard: UpkeepHost {
 
     /// Of those that the node speaks for: what DBSIZE and INFO add up over the members.
     var ledKeyCount: KeyCount {
-        let healing = dataPlane.healing
+        let healing = dataPlane.maintenanceStatus
         let led = topology.partitioning.all.filter {
             owns($0) && keyReader.leads($0) && !healing.withholds($0)
         }

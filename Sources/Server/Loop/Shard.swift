@@ -176,7 +176,7 @@ final class Shard {
 
     func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
 
-    var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
+    var moveProgress: MoveProgress { dataPlane.maintenanceStatus.moveProgress }
 
     /// Writes that clients have begun here and that are not stored yet.
     var unstoredWrites: Int {
@@ -551,7 +551,7 @@ final class Shard {
         peers.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
-        verification.report(dataPlane.healing)
+        verification.report(dataPlane.maintenanceStatus)
         apply(.epochCeilingRaised(services.epochCeiling.currentMs))
         noteReachability()
     }

@@ -34,7 +34,7 @@ struct VerificationWatch {
     }
 
     /// Called once a second.
-    mutating func report(_ status: HealingStatus) {
+    mutating func report(_ status: MaintenanceStatus) {
         if isFirst, status.isAssumedAlone {
             if secondsAlone % Self.aloneSeconds == 0 { logAlone() }
             secondsAlone += 1

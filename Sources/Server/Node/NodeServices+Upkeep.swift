@@ -44,7 +44,7 @@ extension NodeServices: UpkeepServices {
         let found = try? collect(timeoutMs: Self.patienceMs) { shard -> [ClosedRange<Position>] in
             // What was given back may still be on its way to the disk.
             guard shard.writeStores() else { return [] }
-            let healing = shard.dataPlane.healing
+            let healing = shard.dataPlane.maintenanceStatus
             return arcs.filter { arc in
                 shard.topology.partitioning.partitions(of: arc).allSatisfy {
                     shard.isOfThisShard($0) && healing.isWhole($0, sinceNs: sinceNs)

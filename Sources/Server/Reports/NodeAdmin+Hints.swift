@@ -9,13 +9,13 @@ internal import MartletSettings
 extension NodeAdmin {
     func hints() throws(AdminError) -> HintReport {
         let parts = try services.collect(timeoutMs: Self.loopTimeoutMs) {
-            $0.dataPlane.healing.hintFigures
+            $0.dataPlane.maintenanceStatus.hintStatistics
         }
         let state = services.currentState
         let reachable = state.reachable
         let nowNs = SystemClock.monotonicNs()
         let configuration = services.configuration.current
-        let targets = HintFigures.sum(parts).map { figures in
+        let targets = HintStatistics.sum(parts).map { figures in
             HintReport.Target(
                 number: Int(figures.target.rawValue),
                 clientAddress: state.topology.member(figures.target)?.clientAddress ?? "",
@@ -32,10 +32,10 @@ extension NodeAdmin {
     }
 }
 
-extension HintFigures {
+extension HintStatistics {
     /// The figures of all shards as if they were one's, ascending by target.
-    static func sum(_ parts: [[HintFigures]]) -> [HintFigures] {
-        var sums: [HintFigures] = []
+    static func sum(_ parts: [[HintStatistics]]) -> [HintStatistics] {
+        var sums: [HintStatistics] = []
         for figures in parts.joined() {
             let index = sums.firstIndex { $0.target >= figures.target } ?? sums.count
             if index < sums.count, sums[index].target == figures.target {
@@ -47,7 +47,7 @@ extension HintFigures {
         return sums
     }
 
-    private mutating func add(_ other: HintFigures) {
+    private mutating func add(_ other: HintStatistics) {
         oldestMs = [oldestMs, other.oldestMs].compactMap { $0 }.min()
         records += other.records
         bytes += other.bytes

@@ -69,15 +69,15 @@ extension NodeAdmin {
     private func report(showing choice: RepairChoice?) throws(AdminError) -> RepairReport {
         let parts = try services.collect(timeoutMs: Self.loopTimeoutMs) { shard in
             (
-                shard.dataPlane.healing.repairPairs, shard.dataPlane.counters,
-                shard.dataPlane.healing.purgeFigures
+                shard.dataPlane.maintenanceStatus.repairPairs, shard.dataPlane.counters,
+                shard.dataPlane.maintenanceStatus.purgeStatistics
             )
         }
         let pairs = parts.flatMap(\.0)
         let state = services.currentState
         let nowNs = SystemClock.monotonicNs()
         func seconds(since ns: UInt64) -> Int { Int((nowNs - min(nowNs, ns)) / 1_000_000_000) }
-        let figures = RepairFigures.sum(pairs)
+        let figures = RepairStatistics.sum(pairs)
         let peers = figures.map { figures in
             RepairReport.Peer(
                 number: Int(figures.peer.rawValue),
@@ -115,7 +115,7 @@ extension NodeAdmin {
 }
 
 extension RepairReport.Tombstones {
-    fileprivate init(_ figures: PurgeFigures, purged: UInt64) {
+    fileprivate init(_ figures: PurgeStatistics, purged: UInt64) {
         self.init(
             count: figures.tombstones, purged: purged,
             heldBack: figures.heldBack.map {

@@ -361,9 +361,9 @@ struct NodeMetrics {
 
     /// What is kept for each member that was away.
     private var hints: [Metric] {
-        let figures = HintFigures.sum(readings.map(\.hints))
+        let figures = HintStatistics.sum(readings.map(\.hints))
         let nowNs = SystemClock.monotonicNs()
-        func gauge(_ name: String, _ help: String, _ value: (HintFigures) -> Double) -> Metric {
+        func gauge(_ name: String, _ help: String, _ value: (HintStatistics) -> Double) -> Metric {
             Metric(
                 name, .gauge, help,
                 figures.map { MetricSample(value($0), ["node": "\($0.target)"]) })
@@ -385,8 +385,9 @@ struct NodeMetrics {
 
     /// How far replicas are known to hold the same.
     private var repair: [Metric] {
-        let figures = RepairFigures.sum(readings.map(\.repair))
-        func gauge(_ name: String, _ help: String, _ value: (RepairFigures) -> Double) -> Metric {
+        let figures = RepairStatistics.sum(readings.map(\.repair))
+        func gauge(_ name: String, _ help: String, _ value: (RepairStatistics) -> Double) -> Metric
+        {
             Metric(
                 name, .gauge, help,
                 figures.map { MetricSample(value($0), ["node": "\($0.peer)"]) })
@@ -404,7 +405,7 @@ struct NodeMetrics {
     }
 
     private var tombstones: [Metric] {
-        let figures = PurgeFigures.sum(readings.map(\.purge))
+        let figures = PurgeStatistics.sum(readings.map(\.purge))
         return [
             .gauge(
                 "martlet_tombstones", "Tombstones of deleted and expired keys on this node.",

@@ -85,7 +85,7 @@ struct NodeStatistics {
     }
 
     private var hints: JSON {
-        let all = HintFigures.sum(readings.map(\.hints))
+        let all = HintStatistics.sum(readings.map(\.hints))
         let oldestMs = all.compactMap { $0.ageMs(nowNs: nowNs) }.max()
         return [
             "records": .integer(all.reduce(0) { $0 + $1.records }),
@@ -97,7 +97,7 @@ struct NodeStatistics {
     }
 
     private var repair: JSON {
-        let oldestNs = RepairFigures.sum(readings.map(\.repair)).map(\.staleNs).min()
+        let oldestNs = RepairStatistics.sum(readings.map(\.repair)).map(\.staleNs).min()
         return [
             "age_seconds": oldestNs.map { Self.seconds(ns: nowNs - min(nowNs, $0)) } ?? .null,
             "period_seconds": .integer(configuration.antiEntropySeconds),
@@ -106,7 +106,7 @@ struct NodeStatistics {
     }
 
     private var tombstones: JSON {
-        let purge = PurgeFigures.sum(readings.map(\.purge))
+        let purge = PurgeStatistics.sum(readings.map(\.purge))
         return [
             "count": .integer(purge.tombstones),
             "age_seconds": Self.seconds(ns: purge.ageNs),

@@ -17,9 +17,9 @@ struct ShardReading: Sendable {
     /// Whether clients' new commands are refused.
     let isLoopBehind: Bool
     let isDiskBehind: Bool
-    let hints: [HintFigures]
-    let repair: [RepairFigures]
-    let purge: PurgeFigures
+    let hints: [HintStatistics]
+    let repair: [RepairStatistics]
+    let purge: PurgeStatistics
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -30,9 +30,9 @@ struct ShardReading: Sendable {
         isLoopBehind = shard.dataPlane.admission.isLoopBehind
         isDiskBehind = shard.dataPlane.admission.isDiskBehind
         acceptedPeers = shard.peers.acceptedCount
-        hints = shard.dataPlane.healing.hintFigures
-        repair = shard.dataPlane.healing.repairFigures
-        purge = shard.dataPlane.healing.purgeFigures
+        hints = shard.dataPlane.maintenanceStatus.hintStatistics
+        repair = shard.dataPlane.maintenanceStatus.repairStatistics
+        purge = shard.dataPlane.maintenanceStatus.purgeStatistics
         detector = shard.control?.detector.report
     }
 }

@@ -47,7 +47,9 @@ final class FenceChecker: Checker {
 
     private func checkFlights(of loop: Cluster.LoopID, _ topology: Topology, _ scene: Scene) {
         let node = scene.cluster[loop.node]
-        for (partition, epoch) in node.process?.shards[loop.shard].plane.healing.flights ?? [] {
+        for (partition, epoch) in node.process?.shards[loop.shard].plane.maintenanceStatus.flights
+            ?? []
+        {
             cases += 1
             guard epoch < topology.fences[partition.index] else { continue }
             let text = "goes on with the replicas that partition \(partition) had in epoch \(epoch)"

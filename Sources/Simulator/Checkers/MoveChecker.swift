@@ -48,7 +48,7 @@ final class MoveChecker: Checker {
             // One that is behind a split tells of other partitions, and is waited for.
             let flights = (node.process?.shards ?? [])
                 .filter { $0.topology.partitioning == topology.partitioning }
-                .flatMap(\.plane.healing.flights)
+                .flatMap(\.plane.maintenanceStatus.flights)
             for (partition, epoch) in flights where partition == before.partition {
                 cases += 1
                 guard epoch < before.since else { continue }

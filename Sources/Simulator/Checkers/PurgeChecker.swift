@@ -49,6 +49,6 @@ final class PurgeChecker: Checker {
 extension Scene {
     func isUnverified(_ key: ObjectKey, on node: Int) -> Bool {
         let shards = cluster[node].process?.shards ?? []
-        return shards.contains { $0.plane.healing.isUnverified(at: key.position) }
+        return shards.contains { $0.plane.maintenanceStatus.isUnverified(at: key.position) }
     }
 }

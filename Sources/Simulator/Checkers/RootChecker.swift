@@ -53,7 +53,7 @@ final class RootChecker: Checker {
             let shard = cluster.partitioning.shard(of: partition, among: process.shards.count)
             let plane = process.shards[shard].plane
             guard !plane.hasOpenBatch,
-                let sum = plane.healing.root(of: partition, with: cluster[peer].number)
+                let sum = plane.maintenanceStatus.root(of: partition, with: cluster[peer].number)
             else {
                 return nil
             }

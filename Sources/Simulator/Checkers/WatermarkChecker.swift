@@ -37,7 +37,7 @@ final class WatermarkChecker: Checker {
         guard !tombstone.hasValue,
             let shard = cluster[node].process?.shards[
                 cluster.sharding(of: node).shard(of: key.position)],
-            let cutMs = shard.plane.healing.watermarkMs(at: key.position)
+            let cutMs = shard.plane.maintenanceStatus.watermarkMs(at: key.position)
         else { return }
         cases += 1
         // What a flush has dropped is kept away by the flush's own timestamp.
@@ -47,7 +47,7 @@ final class WatermarkChecker: Checker {
         }
         guard let late else { return }
         // Such a timestamp is replaced by an early one wherever it is met.
-        guard late.stamp <= shard.plane.healing.stampLimit else {
+        guard late.stamp <= shard.plane.maintenanceStatus.stampLimit else {
             return scene.excuse(self, "stamped by a clock that was wrong")
         }
         scene.fail(

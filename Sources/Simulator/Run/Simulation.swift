@@ -390,13 +390,13 @@ final class Simulation {
         guard !isUnverifiedAlone else { return false }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
         let aheadMs = cluster.members.flatMap { node in
-            (node.process?.shards ?? []).map(\.plane.healing.stampsAheadMs)
+            (node.process?.shards ?? []).map(\.plane.maintenanceStatus.stampsAheadMs)
         }
         var waitedMs = -Int(aheadMs.max() ?? 0)
         while let left = cluster.members.first(where: \.disk.hasTombstones) {
             guard waitedMs < Self.purgingMsMax else {
                 let obstacles = cluster.members.flatMap { node in
-                    (node.process?.shards ?? []).flatMap(\.plane.healing.heldBack)
+                    (node.process?.shards ?? []).flatMap(\.plane.maintenanceStatus.heldBack)
                 }
                 let reasons = obstacles.prefix(4).joined(separator: "; ")
                 scene.fail(.tombstonesGo, "\(left.name) has some left: \(reasons)")
@@ -439,14 +439,16 @@ final class Simulation {
         hurryRepair()
         var waitedMs = 0
         while !zip(cluster.members, sinceNs).allSatisfy({ node, sinceNs in
-            node.process?.shards.allSatisfy { $0.plane.healing.hasCompared(sinceNs: sinceNs) }
+            node.process?.shards.allSatisfy {
+                $0.plane.maintenanceStatus.hasCompared(sinceNs: sinceNs)
+            }
                 ?? false
         }) {
             guard waitedMs < Self.comparingMsMax else {
                 // Contexts that are cut may go on differing until the next write.
                 let left = zip(cluster.members, sinceNs).flatMap { node, sinceNs in
                     (node.process?.shards ?? []).flatMap { shard in
-                        shard.plane.healing.uncompared(sinceNs: sinceNs).map {
+                        shard.plane.maintenanceStatus.uncompared(sinceNs: sinceNs).map {
                             "\(node.name): \($0)"
                         }
                     }

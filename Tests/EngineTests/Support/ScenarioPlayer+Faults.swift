@@ -118,7 +118,7 @@ extension ScenarioPlayer {
     func hints(_ words: [String]) throws -> [String] {
         let node = try node(words, 1)
         guard let process = cluster[node].process else { return ["\(words[1]): down"] }
-        let figures = process.shards.flatMap { $0.plane.healing.hintFigures }
+        let figures = process.shards.flatMap { $0.plane.maintenanceStatus.hintStatistics }
         return figures.map { figure in
             let dirty = figure.dirty.isEmpty ? "" : ", behind in \(figure.dirty.count) partitions"
             return "\(words[1]): \(figure.records) for \(Machine.name(Int(figure.target.rawValue)))"

@@ -29,16 +29,16 @@ struct ReplicaPair: Sendable {
     let sinceNs: UInt64
     /// When they are compared next.
     var dueNs: UInt64 = .max
-    var isUnderWay = false
-    /// Whether a question about roots has found them to differ, which nobody has looked into yet.
+    var isInFlight = false
+    /// Whether a request about roots has found them to differ, which nobody has looked into yet.
     var isRootUnequal = false
-    /// Whether the last question was refused, or not answered.
+    /// Whether the last request was refused, or not answered.
     var isUnanswered = false
     var work = RepairWork()
     /// 0 for never since the start.
     private var equalNs: UInt64 = 0
     /// When the other one was last away, or hints for it were given up.
-    private var doubtedNs: UInt64 = 0
+    private var invalidatedNs: UInt64 = 0
     /// 0 where the last exchange found no difference.
     private var differsNs: UInt64 = 0
     /// Exchanges in a row that have found one, and ended.
@@ -57,7 +57,7 @@ struct ReplicaPair: Sendable {
     func split(_ split: Split) -> [ReplicaPair] {
         split.parts(of: partition).enumerated().map { place, part in
             var pair = self
-            (pair.partition, pair.isUnderWay) = (part, false)
+            (pair.partition, pair.isInFlight) = (part, false)
             if place > 0 { pair.work = RepairWork() }
             return pair
         }
@@ -65,7 +65,7 @@ struct ReplicaPair: Sendable {
 
     /// Whether both hold all that either had at that time.
     func isVerified(sinceNs: UInt64) -> Bool {
-        equalNs > 0 && equalNs >= max(sinceNs, doubtedNs)
+        equalNs > 0 && equalNs >= max(sinceNs, invalidatedNs)
     }
 
     var isVerified: Bool { isVerified(sinceNs: 0) }
@@ -103,25 +103,35 @@ struct ReplicaPair: Sendable {
         return min(leastNs << doublings, Self.pauseNsMax, max(periodNs, leastNs))
     }
 
-    /// A question was refused, or not answered.
+    /// A request was refused, or not answered.
     ///
-    /// - Parameter isLag: it was refused for another topology. Of two nodes one hears first of a
+    /// - Parameter isTransient: it was refused for another topology. Of two nodes one hears first of a
     ///   new one: a moment later the other one has, too. While partitions move, whole steps wait
     ///   for it; and for one whose turn it was not.
-    mutating func noteFailure(isLag: Bool, _ nowNs: UInt64) {
-        isUnanswered = true
+    mutating func noteFailure(isTransient: Bool, _ nowNs: UInt64) {
+        (isUnanswered, isInFlight) = (true, false)
         let lagPauseNs = Self.lagPauseNsMin << UInt64(min(lags, 10))
-        if isLag { lags += 1 }
-        dueNs = nowNs + (isLag ? min(lagPauseNs, Exchanges.againNs) : Exchanges.againNs)
+        if isTransient { lags += 1 }
+        dueNs = nowNs + (isTransient ? min(lagPauseNs, AntiEntropy.retryNs) : AntiEntropy.retryNs)
+    }
+
+    mutating func schedule(byNs: UInt64) { dueNs = min(dueNs, byNs) }
+
+    mutating func noteUnequalRoot(dueNs: UInt64) { (isRootUnequal, self.dueNs) = (true, dueNs) }
+
+    /// 20 bits that spread pairs over time, so that a restart of all nodes causes no burst.
+    var jitter: UInt64 {
+        let name = UInt64(partition.rawValue) << 32 | UInt64(peer.rawValue)
+        return ((name &+ 1) &* 0x9E37_79B9_7F4A_7C15) >> 44
     }
 
     mutating func begin() {
-        isUnderWay = true
+        isInFlight = true
         isRootUnequal = false
     }
 
     /// The other one may have missed something.
-    mutating func doubt(_ nowNs: UInt64) { doubtedNs = nowNs }
+    mutating func invalidate(_ nowNs: UInt64) { invalidatedNs = nowNs }
 
     /// What admins are shown.
     ///
@@ -139,7 +149,7 @@ struct ReplicaPair: Sendable {
                 nil
             }
         return RepairPair(
-            partition: partition, peer: peer, isUnderWay: isUnderWay, isVerified: isVerified,
+            partition: partition, peer: peer, isUnderWay: isInFlight, isVerified: isVerified,
             equalNs: equalNs > 0 ? equalNs : nil, sinceNs: sinceNs,
             differsNs: differsNs > 0 ? differsNs : nil, obstacle: reason, work: work)
     }

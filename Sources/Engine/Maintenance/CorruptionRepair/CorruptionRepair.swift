@@ -1,61 +1,121 @@
 internal import MartletCausality
-internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletRESP
+internal import MartletPlacement
 internal import MartletRecords
 
-/// Records that the disk does not give, or gives damaged: they are fetched from other replicas.
+/// Scrubs the data, and fetches corrupt or unreadable records from other replicas.
 ///
-/// Such a copy is one that has not answered, and nothing may go on from it: a write on top of it
-/// would forget dots. So the others are asked for theirs, and when a majority would have met each
-/// write that this copy may have been counted for, their merge takes its place, under a new actor:
-/// the count of this node's own dots went with the record.
+/// A corrupt copy counts as one that has not responded, and nothing may build on it: a write on top
+/// of it would forget dots. So the others are asked for theirs. Once enough have responded to meet
+/// every write that this copy may have counted for, their merge replaces it, under a new actor,
+/// since the count of this node's own dots was lost with the record.
 ///
-/// Whoever wants the key waits for that, one round trip: clients, and coordinators of reads and
-/// writes. Only who heals a copy of its own does not: two replicas whose copies are both damaged
-/// would wait for each other.
+/// Clients and coordinators that want the key wait for that round trip. A replica that is repairing
+/// its own copy does not: two replicas with corrupt copies would wait for each other.
 ///
-/// Where so many copies are damaged that no such majority is left, nobody will ever tell more than
-/// the sound ones. Healing in the background then takes what these hold, once all have answered:
-/// else the key could never be read or written again.
-///
-/// Confined to its shard.
-struct CorruptionRepair: Sendable {
-    /// One key's. Its question is a `check` with a fingerprint that no object has.
-    struct Rescue: Sendable {
-        let id: UInt64
-        let key: ObjectKey
-        let deadlineNs: UInt64
-        /// How many other replicas have to tell what they hold.
-        let needed: Int
-        /// Those that have not answered.
-        var asked: [NodeNumber]
-        /// All that has been told, merged.
-        var object = Object()
-        var answered = 0
-        /// Other replicas that may have a copy: all that have not said that theirs is damaged.
-        var sound: Int
-        /// Whether a background repair waits for it.
-        var isForRepair: Bool
-
-        var hasAllThereIs: Bool { answered > 0 && answered == sound }
-        var isEnough: Bool {
-            answered >= needed || hasAllThereIs && isForRepair
-        }
-        /// Whether there is nothing to wait for any more.
-        var isOver: Bool { isEnough || asked.isEmpty }
+/// If too many copies are corrupt for such a majority, nobody will ever know more than the intact
+/// ones. A background repair then takes what these hold, once all have responded. Otherwise the key
+/// could never be read or written again.
+struct CorruptionRepair: MaintenanceJob {
+    enum Notice: Sendable {
+        /// Rewrite the key's corrupt record from the cache, or else from other replicas.
+        case restore(ObjectKey)
+        /// The key's record has timestamps that no clock can have issued.
+        case settleStamps(ObjectKey)
+        /// The partition's Merkle tree may not match the disk.
+        case suspectTree(PartitionID)
+        /// The disk has fewer records of the partition than its tree counted.
+        case recordsLost(PartitionID)
     }
 
-    /// Others that are well answer within a tick.
-    private static let patienceNs: UInt64 = 1_000_000_000
-    /// Under way at once. A disk that gives nothing at all costs the others no more than this.
-    static let countMax = 1024
+    private struct Repair: Sendable {
+        let key: ObjectKey
+        /// How many other replicas have to send their copies.
+        let needed: Int
+        /// How many have not said that their copy is corrupt, too.
+        var intact: Int
+        /// Whether background work waits for it.
+        var isBackground: Bool
+        /// The merge of the copies so far.
+        var object = Object()
+        var copies = 0
 
-    private var rescues: [Rescue] = []
-    private var lastSerial: UInt32 = 0
+        var hasAllIntactCopies: Bool { copies > 0 && copies == intact }
+        var isEnough: Bool { copies >= needed || hasAllIntactCopies && isBackground }
+    }
+
+    /// Healthy replicas respond within a tick.
+    private static let timeoutNs: UInt64 = 1_000_000_000
+    /// Repairs at once. A disk that returns nothing at all costs the others no more than this.
+    private static let countMax = 1024
+
+    var outbox = Outbox<MaintenanceNotice>()
+    private(set) var wakeNs = UInt64.max
+    private var repairs = RequestTable<Repair>(.rescue)
+
+    // MARK: Finding corruption
+
+    /// A scan has read a record that cannot be decoded.
+    static func report(
+        recordKey: [UInt8], _ outbox: inout Outbox<MaintenanceNotice>, _ context: inout ShardContext
+    ) {
+        switch RecordKind(of: recordKey) {
+        case .head(let key):
+            context.counters.corruptRecords += 1
+            outbox.post(.corruptionRepair(.restore(key)), &context)
+        case .unknown: break
+        }
+    }
+
+    mutating func tick(_: Void, _ store: inout ReplicaStore, _ context: inout ShardContext) {
+        wakeNs = .max
+        store.tickTrees(&wakeNs, &context)
+    }
+
+    mutating func finishScan(
+        _ token: ReadToken, _ outcome: ScanOutcome, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard token.family == .objects else { return }
+        for finding in store.trees.finishScan(token.number, outcome, &context) {
+            switch finding {
+            case .corruptRecord(let name): Self.report(recordKey: name, &outbox, &context)
+            case .recordsLost(let partition):
+                outbox.post(.corruptionRepair(.recordsLost(partition)), &context)
+            // Earlier comparisons used a tree that counted what the disk has lost.
+            case .scrubbed(let partition):
+                outbox.post(.antiEntropy(.invalidate(partition)), &context)
+            case .departedActors(let partition):
+                outbox.post(.tombstoneGC(.departedActorsFound(partition)), &context)
+            }
+        }
+    }
+
+    mutating func receive(
+        _ notice: Notice, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch notice {
+        case .restore(let key):
+            if let handle = store.peek(key) { return store.rewrite(handle: handle, &context) }
+            // Loading it starts its repair. Without room for that, a later scan finds it again.
+            let task = BackgroundRequestKind.rescue.id(0)
+            _ = KeyLoad.begin(key, task: task, awaitsRepair: true, &store, &context)
+        case .settleStamps(let key):
+            if let handle = store.peek(key) { return store.settleStamps(handle: handle, &context) }
+            // Loading it corrects the timestamps.
+            _ = KeyLoad.begin(key, task: PurgeParticipant.expiryTask, &store, &context)
+        case .suspectTree(let partition): store.trees.each { $0.suspect(partition, context) }
+        case .recordsLost(let partition): store.noteRecordsLost(partition, context)
+        }
+    }
+
+    /// The record is repaired by now, or a later scan finds it again.
+    func finishLoad(_: KeyLoad, _: inout ReplicaStore, _: inout ShardContext) {}
+
+    // MARK: Fetching records
 
     /// Asks other replicas for a key whose waiters the store holds.
     ///
@@ -64,11 +124,14 @@ struct CorruptionRepair: Sendable {
         _ key: ObjectKey, until earliestNs: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        let isForRepair = store.waitersAwaitingRepair(of: key).contains {
+        context.counters.corruptRecords += 1
+        // If no replica can restore it, the tree must stop counting it.
+        outbox.post(.corruptionRepair(.suspectTree(context.routing.partition(of: key))), &context)
+        let isBackground = store.waitersAwaitingRepair(of: key).contains {
             $0.token.owner == .maintenance
         }
-        if let index = rescues.firstIndex(where: { $0.key == key }) {
-            if isForRepair { rescues[index].isForRepair = true }
+        if let id = repairs.entries.first(where: { $0.pending.key == key })?.id {
+            if isBackground { repairs.update(id) { $0.isBackground = true } }
             return
         }
         let replicas = context.routing.replicas(of: key)
@@ -76,33 +139,25 @@ struct CorruptionRepair: Sendable {
             $0 != context.routing.node && !context.routing.isLost($0)
         }
         let reachable = others.filter { context.routing.canReach($0) }
-        guard rescues.count < Self.countMax, !reachable.isEmpty else {
+        guard repairs.entries.count < Self.countMax, !reachable.isEmpty else {
             return store.abandonRepair(of: key, Object(), copies: 0, &context)
         }
-        let majority = replicas.primaries / 2 + 1
-        let needed = injected(.healsFromOne) ? 1 : min(others.count, majority)
-
-        let deadlineNs = min(earliestNs, context.now.monotonicNs + Self.patienceNs)
-        lastSerial &+= 1
-        let id = BackgroundRequestKind.rescue.id(lastSerial)
-        rescues.append(
-            Rescue(
-                id: id, key: key, deadlineNs: deadlineNs, needed: needed,
-                asked: reachable, sound: others.count, isForRepair: isForRepair))
-        let check = PeerMessage.check(
-            id: id, key: PeerKey(key), fingerprint: KeyInquiries.fingerprint,
-            patienceMs: context.remainingMs(until: deadlineNs))
-        for node in reachable { context.send(check, to: node, about: replicas) }
+        var needed = min(others.count, replicas.primaries / 2 + 1)
+        if injected(.healsFromOne) { needed = 1 }
+        let deadlineNs = min(earliestNs, context.now.monotonicNs + Self.timeoutNs)
+        let repair = Repair(
+            key: key, needed: needed, intact: others.count, isBackground: isBackground)
+        let message = FetchRequest(PeerKey(key), timeoutMs: context.remainingMs(until: deadlineNs))
+            .message(id: repairs.issue(repair, to: reachable, deadlineNs: deadlineNs))
+        for node in reachable { context.send(message, to: node, about: replicas) }
     }
 
-    /// A replica has told what it holds, or will not. Returns the rescue if it ends.
-    mutating func note(
-        _ id: UInt64, _ node: NodeNumber, _ answer: PeerMessage, _ shared: inout MaintenanceContext,
-        _ context: inout ShardContext
-    ) -> Rescue? {
+    mutating func receive(
+        _ response: PeerResponse, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
         var object: Object?
-        if case .differs(_, let record) = answer {
-            object = record.isEmpty ? Object() : try? Object(decoding: record)
+        if let fetched = FetchResponse(response.message) {
+            object = fetched.object
             if object == nil { context.counters.corruptRecords += 1 }
         }
         if let found = object, !context.clock.accepts(found.latestStamp, context.now) {
@@ -112,55 +167,61 @@ struct CorruptionRepair: Sendable {
         if context.routing.flushStamp > .zero {
             object?.dropEntries(upTo: context.routing.flushStamp)
         }
-        let ended = note(id, node, object, isDamaged: answer == .refused(id: id, .unreadable))
-        // Anti-entropy would not come by where the sound copies are equal to this one's tree.
-        if let ended, !ended.isEnough, ended.hasAllThereIs {
-            shared.notices.post(.restore(ended.key), &context)
+        let entry = repairs.accept(response.id, from: response.node) { repair in
+            if response.message.refusal == .unreadable { repair.intact -= 1 }
+            if let object {
+                repair.copies += 1
+                _ = repair.object.merge(object)
+            }
+            invariant(repair.copies <= repair.intact, "a replica was counted twice")
         }
-        return ended
-    }
-
-    /// Takes note of what a replica holds, nil: of its silence.
-    private mutating func note(
-        _ id: UInt64, _ node: NodeNumber, _ object: Object?, isDamaged: Bool = false
-    ) -> Rescue? {
-        guard let index = rescues.firstIndex(where: { $0.id == id }),
-            let place = rescues[index].asked.firstIndex(of: node)
-        else { return nil }
-        rescues[index].asked.remove(at: place)
-        if isDamaged { rescues[index].sound -= 1 }
-        if let object {
-            rescues[index].answered += 1
-            _ = rescues[index].object.merge(object)
+        // Late or duplicate, or more copies are to come.
+        guard let entry, entry.pending.isEnough || entry.waiting.isEmpty else { return }
+        if !entry.pending.isEnough, entry.pending.hasAllIntactCopies {
+            // Anti-entropy would not notice, since the intact copies match this replica's tree.
+            outbox.post(.corruptionRepair(.restore(entry.pending.key)), &context)
         }
-        return rescues[index].isOver ? rescues.remove(at: index) : nil
+        finish(entry, &store, &context)
     }
 
-    /// Nobody waits for answers of a node that cannot be reached any more. Returns what ends.
-    mutating func noteLost(_ node: NodeNumber) -> [Rescue] {
-        rescues.filter { $0.asked.contains(node) }.compactMap { note($0.id, node, nil) }
+    mutating func noteLost(
+        _ node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for entry in repairs.fail(node) where entry.pending.isEnough || entry.waiting.isEmpty {
+            finish(entry, &store, &context)
+        }
     }
 
-    /// Ends one whose time is over; nil when there is none.
-    mutating func popDue(_ context: inout ShardContext) -> Rescue? {
-        let nowNs = context.now.monotonicNs
-        guard let index = rescues.firstIndex(where: { $0.deadlineNs <= nowNs }) else { return nil }
-        let rescue = rescues.remove(at: index)
-        for node in rescue.asked { context.noteTimeout(of: node) }
-        return rescue
+    mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for entry in repairs.expire(context.now.monotonicNs) {
+            for node in entry.waiting { context.noteTimeout(of: node) }
+            finish(entry, &store, &context)
+        }
+    }
+
+    /// The store cancels the waiters.
+    mutating func interrupt(_ change: Routing.Change, _: inout ShardContext) {
+        repairs.cancel { change.concerns($0.key.position) }
     }
 
     /// Hands the result to the store, which reports to the waiters.
-    func finish(_ rescue: Rescue, _ store: inout ReplicaStore, _ context: inout ShardContext) {
-        guard rescue.isEnough else {
-            return store.abandonRepair(
-                of: rescue.key, rescue.object, copies: rescue.answered, &context)
-        }
-        store.finishRepair(of: rescue.key, rescue.object, &context)
+    private mutating func finish(
+        _ entry: RequestTable<Repair>.Entry, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        repairs.cancel(entry.id)
+        let repair = entry.pending
+        if repair.isEnough { return store.finishRepair(of: repair.key, repair.object, &context) }
+        store.abandonRepair(of: repair.key, repair.object, copies: repair.copies, &context)
     }
+}
 
-    /// The keys have moved or were flushed. The store cancels the waiters.
-    mutating func cancel(_ change: Routing.Change) {
-        rescues.removeAll { change.concerns($0.key.position) }
+extension FetchResponse {
+    /// Empty if the replica has none; nil if its record cannot be decoded.
+    var object: Object? {
+        switch self {
+        case .record(let record): try? Object(decoding: record)
+        case .absent: Object()
+        }
     }
 }

@@ -1,114 +1,101 @@
 internal import MartletEssentials
-internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// The delivery of one node's hints by one shard: passes over its partitions in the order of
-/// positions, a chunk at a time, as many chunks under way as the receiver grants.
+/// One shard's delivery of one node's hints: passes over its partitions in ring order, a chunk at a
+/// time, with as many chunks in flight as the receiver's window allows.
 struct HintDelivery: Sendable {
-    /// A read of the next chunk that is under way.
+    /// The read of the next chunk.
     struct Scan: Sendable {
-        let token: UInt64
+        let token: ReadToken
         let partition: PartitionID
         /// Whether it begins where the partition does.
         let isFromStart: Bool
-        /// The last change of a hint before it: what comes may be older than what is stored.
+        /// The last change to a hint before it. The result may be older than what is stored.
         let since: UInt64
     }
 
-    /// A chunk is one message, read and built in one pass of the holder's loop: at 1 µs a hint, it
-    /// holds up clients for a tenth of a millisecond.
+    /// A chunk is one message, read and built in one pass of the holder's loop. At 1 µs per hint it
+    /// delays clients by a tenth of a millisecond.
     static let chunkMax = ScanLimits(entriesMax: 96, bytesMax: 64 << 10)
-    /// What a receiver lets be under way, with each record's cost (`Pacer.recordCost`). Chunks wait
-    /// for each other to share an fsync, which is to be for more than a few. Of many holders, each
-    /// may have one or two chunks under way.
+    /// What a receiver allows in flight, including `Pacer.recordCost` for each record. Chunks wait
+    /// to share an fsync, which should cover many. With many holders, each gets one or two chunks.
     static let windowBytesMin = 2 * chunkMax.bytesMax
     static let windowBytesMax = 16 * chunkMax.bytesMax
-    /// What it grants before it has said anything: one chunk.
-    static let firstWindowBytes = 1
-    /// The pause after a failure doubles from the first to the last: a target that takes nothing
-    /// is not offered it again and again.
-    static let pauseNsMin: UInt64 = 250_000_000
-    static let pauseNsMax: UInt64 = 30_000_000_000
+    /// The pause doubles with each failure, so that a target that refuses everything is left alone.
+    private static let pauseNsMin: UInt64 = 250_000_000
+    private static let pauseNsMax: UInt64 = 30_000_000_000
 
     let target: NodeNumber
     var isRunning = false
-    /// Where the pass has come to: a partition, and in it the next key; nil for its first.
+    /// The pass's position: a partition, and the next key in it; nil for its first.
     var partition = 0
     var next: [UInt8]?
     var scan: Scan?
-    var chunksUnderWay = 0
-    /// Their keys and records, and what these cost besides.
-    var bytesUnderWay = 0
-    var windowBytes = HintDelivery.firstWindowBytes
-    /// Nothing is sent before this.
-    var restUntilNs: UInt64 = 0
-    var pauseNs = HintDelivery.pauseNsMin
+    /// One chunk, until the receiver has responded.
+    var windowBytes = 1
+    private(set) var restUntilNs: UInt64 = 0
+    private var pauseNs = HintDelivery.pauseNsMin
     var deliveredInPass = 0
-    /// Whether this pass has left out what the disk did not give.
+    /// Whether this pass has skipped hints that could not be read.
     var hasSkipped = false
 
     var delivered: UInt64 = 0
-    var deliveredBefore: UInt64 = 0
-    /// Hints a second, over the last one.
-    var rate = 0
+    private var deliveredBefore: UInt64 = 0
+    /// Hints delivered in the last second.
+    private(set) var rate = 0
 
     init(target: NodeNumber) { self.target = target }
 
-    var hasRoom: Bool { chunksUnderWay == 0 || bytesUnderWay < windowBytes }
-
     mutating func start() {
-        isRunning = true
-        partition = 0
-        next = nil
-        scan = nil
-        chunksUnderWay = 0
-        bytesUnderWay = 0
-        deliveredInPass = 0
-        hasSkipped = false
+        invariant(!isRunning && scan == nil, "a pass over hints began during another")
+        (isRunning, partition, next, deliveredInPass, hasSkipped) = (true, 0, nil, 0, false)
     }
 
-    /// Ends the pass; the next one begins after a pause.
-    mutating func stop(nowNs: UInt64, hasFailed: Bool) {
-        isRunning = false
-        scan = nil
+    /// Delays the next pass.
+    mutating func pause(hasFailed: Bool, _ nowNs: UInt64) {
         restUntilNs = nowNs + pauseNs
         pauseNs = hasFailed ? min(2 * pauseNs, Self.pauseNsMax) : Self.pauseNsMin
     }
+
+    mutating func endPause() { (restUntilNs, pauseNs) = (0, Self.pauseNsMin) }
 
     mutating func secondPassed() {
         rate = Int(delivered - deliveredBefore)
         deliveredBefore = delivered
     }
-}
 
-/// Hints under way to a node, which removes nothing here before it has answered.
-struct Handoff: InFlight {
-    let target: NodeNumber
-    let destination: NodeNumber
-    let partition: PartitionID
-    let keys: [ObjectKey]
-    /// Of each key: the bytes that its hint takes.
-    let sizes: [Int]
-    /// What they count for in the receiver's window.
-    let bytes: Int
-    let deadlineNs: UInt64
-    /// The last change of a hint before they were read.
-    let since: UInt64
-}
+    /// Where the hints go: to their target, or to the first other replica if the target is no
+    /// longer one or is lost for good, or to this node if no other keeps the keys. Nil if that node
+    /// is unreachable.
+    func destination(_ replicas: ReplicaSet, _ routing: Routing) -> NodeNumber? {
+        if replicas.holderPlace(of: target) != nil, !routing.isLost(target) {
+            return routing.canReach(target) ? target : nil
+        }
+        let present = replicas.nodes[..<replicas.primaries].filter { !routing.isLost($0) }
+        return present == [routing.node] ? routing.node : present.first { routing.canReach($0) }
+    }
 
-/// Hints that a holder has sent, being merged one after the other.
-struct IncomingHandoff: InFlight {
-    /// Where the answer goes; nil where this node has kept them itself.
-    let link: LinkID?
-    let id: UInt64
-    let entries: [HandoffEntry]
-    /// The entry that is next.
-    var next = 0
-    var refused: [HandoffRefusal] = []
-    /// The batch that holds the last of the stores.
-    var batch: UInt64 = 0
-
-    /// Of the records.
-    var bytes: Int { entries.reduce(0) { $0 + $1.record.count } }
+    /// Groups a chunk by destination, since keys with another n have other replicas. Records whose
+    /// destination is unreachable are left out.
+    func groups(of records: [Record], in partition: PartitionID, _ routing: inout Routing)
+        -> [(destination: NodeNumber, records: [Record])]
+    {
+        let whole = routing.replicas(of: partition)
+        guard routing.isTiered else {
+            return destination(whole, routing).map { [($0, records)] } ?? []
+        }
+        var groups: [(destination: NodeNumber, records: [Record])] = []
+        for record in records {
+            let key = try? HintRecord.parseKey(record.key)
+            let replicas = key.map { routing.replicas(of: $0) } ?? whole
+            guard let node = destination(replicas, routing) else { continue }
+            if let index = groups.firstIndex(where: { $0.destination == node }) {
+                groups[index].records.append(record)
+            } else {
+                groups.append((node, [record]))
+            }
+        }
+        return groups
+    }
 }

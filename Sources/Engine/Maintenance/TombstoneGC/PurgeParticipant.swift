@@ -1,202 +1,174 @@
 internal import MartletAntiEntropy
-internal import MartletCausality
 internal import MartletEssentials
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// A member's part in a `PurgeRound`: it reports and advances its hybrid clock. As a replica it
-/// says which tombstones it holds on its disk, and deletes them when all replicas do.
-///
-/// Confined to its shard.
+/// A replica's part in a `PurgeRound`: it confirms the tombstones that it durably holds, and
+/// deletes them once all replicas have.
 struct PurgeParticipant: Sendable {
-    enum Asker: Sendable {
-        case peer(LinkID)
-        /// This node leads the purge.
-        case own
+    enum Leader: Sendable {
+        case peer(PeerRequester)
+        /// This node, with the ID of its request.
+        case local(id: UInt64)
     }
 
-    /// Tombstones that are looked at one after the other, as their records come from the disk.
+    /// Tombstones that are checked one after the other, as their records are loaded.
     private struct Work: Sendable {
-        let asker: Asker
-        let id: UInt64
+        let leader: Leader
         let tombstones: [PeerTombstone]
-        /// They are to be deleted; nil: only looked at.
-        let cutMs: UInt64?
+        /// Set if they are to be deleted, and nil if only confirmed.
+        let watermarkMs: UInt64?
         var next = 0
-        /// Records before this place have been asked for.
+        /// The records before this index have been requested from the disk.
         var requested = 0
-        /// The places of those that are not as the asker has them.
-        var refused: [UInt16] = []
-        /// The last batch that has made any of them what it is.
+        /// The indices of those that differ from the leader's.
+        var rejected: [UInt16] = []
+        /// The last batch that has changed any of them.
         var batch: UInt64 = 0
+
+        mutating func rejectNext() {
+            rejected.append(UInt16(next))
+            next += 1
+        }
     }
 
-    /// In place of a watermark, asks for the member's latest timestamp. Releases that answer a
-    /// purge's `cut` request like any other have no later watermark, so they report nothing.
-    static let probe = UInt64.max
-
+    /// The `KeyLoad` task that only drops the key's expired payload.
+    static let expiryTask = BackgroundRequestKind.purge.id(0)
     private static let tasksMax = 64
-    /// Records that are loaded together, since each load takes a pass of the loop at least.
+    /// Records that are loaded together, since each load takes at least a pass of the loop.
     private static let loadsMax = 256
 
-    /// By a number that only this machine knows. Looked up and never iterated.
-    private var tasks: [UInt64: Work] = [:]
-    private var lastTask: UInt64 = 0
-    /// Those that go on when background work may, in their order.
-    private var waiting: [UInt64] = []
-    /// Own answers that wait for their batches.
-    private var unsettled: [(id: UInt64, refused: [UInt16], hold: Hold)] = []
     private(set) var wakeNs = UInt64.max
-
-    /// Answers a purge's `cut` request: the probe, or the watermark that the round is going to set.
-    func answerClock(
-        cutMs: UInt64, _ id: UInt64, _ link: LinkID, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        guard cutMs == Self.probe || context.clock.pass(watermarkMs: cutMs, context.now) else {
-            return context.refuse(id, .clock, link)
-        }
-        let told: TreeAnswer =
-            cutMs == Self.probe ? .behind(cutMs: store.latestStampMs(context)) : .differing([])
-        context.effects.append(.answer(link, .treeTold(id: id, told), after: .none))
-    }
+    /// Each is either in `waiting`, or waits for a load under its number. Never iterated.
+    private var tasks: [UInt64: Work] = [:]
+    private var lastTask: UInt32 = 0
+    /// The tasks that wait for the pacer, in order.
+    private var waiting: [UInt64] = []
+    /// Responses to this node that wait for their batches; nil refuses the request.
+    private var localResponses: [(id: UInt64, response: PurgeResponse?, hold: Hold)] = []
 
     mutating func begin(
-        _ tombstones: [PeerTombstone], cutMs: UInt64?, _ id: UInt64, for asker: Asker,
-        _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
+        _ request: PurgeRequest, for leader: Leader, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        // No clock has shown that time yet. Taken for the present, it would stop own writes.
-        if let cutMs, case .peer(let link) = asker,
-            cutMs > context.clock.stampLimit(context.now).wallMs
-        {
-            return context.refuse(id, .clock, link)
-        }
         guard tasks.count < Self.tasksMax else {
-            guard case .peer(let link) = asker else {
-                return shared.notices.post(
-                    .healing(.purgeAnswered(id, .refused(id: id, .overloaded))), &context)
+            switch leader {
+            case .peer(let requester): return requester.refuse(.overloaded, &context)
+            case .local(let id): return localResponses.append((id, nil, .none))
             }
-            return context.refuse(id, .overloaded, link)
         }
-        lastTask += 1
-        tasks[lastTask] = Work(asker: asker, id: id, tombstones: tombstones, cutMs: cutMs)
-        goOn(lastTask, &shared, &store, &context)
-    }
-
-    /// Called every tick.
-    mutating func tick(
-        _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        wakeNs = .max
-        let due = waiting
-        waiting = []
-        for task in due { goOn(task, &shared, &store, &context) }
-    }
-
-    mutating func goOn(
-        _ number: UInt64, _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        guard var task = tasks[number] else { return }
-        while task.next < task.tombstones.count {
-            guard let payer = shared.purgePayer(orWakeAt: &wakeNs, &store, &context) else {
-                tasks[number] = task
-                return waiting.append(number)
+        lastTask = lastTask % .max + 1
+        let task = BackgroundRequestKind.purge.id(lastTask)
+        tasks[task] =
+            switch request {
+            case .confirm(let all): Work(leader: leader, tombstones: all, watermarkMs: nil)
+            case .delete(let all, let ms): Work(leader: leader, tombstones: all, watermarkMs: ms)
+            case .latestTimestamp, .passWatermark, .hints: fatalError("not a request to a replica")
             }
-            let tombstone = task.tombstones[task.next]
+        run(task, &store, &context)
+    }
+
+    mutating func tick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        wakeNs = .max
+        for task in exchange(&waiting, with: []) { run(task, &store, &context) }
+    }
+
+    mutating func finishLoad(
+        _ load: KeyLoad, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch (load.task, load.outcome) {
+        case (Self.expiryTask, .loaded(let handle)): store.expire(handle: handle, &context)
+        // A later scan finds the key again.
+        case (Self.expiryTask, .failed): break
+        case (_, .loaded): run(load.task, &store, &context)
+        case (_, .failed):
+            tasks[load.task]?.rejectNext()
+            waiting.append(load.task)
+        }
+    }
+
+    /// Takes a response to this node whose batch is stored.
+    @inline(__always)
+    mutating func takeLocalResponse(_ batches: Batches) -> (UInt64, PurgeResponse?)? {
+        localResponses.firstIndex { batches.isReached($0.hold) }.map {
+            let (id, response, _) = localResponses.remove(at: $0)
+            return (id, response)
+        }
+    }
+
+    private mutating func run(
+        _ task: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard var work = tasks.removeValue(forKey: task) else {
+            fatalError("a purge task has ended while it waited")
+        }
+        while work.next < work.tombstones.count {
+            guard let payer = store.purgePayer(orWakeAt: &wakeNs, &context) else {
+                tasks[task] = work
+                return waiting.append(task)
+            }
+            let tombstone = work.tombstones[work.next]
             let key = ObjectKey(tombstone.key)
+            let partition = context.routing.partition(of: key)
             guard !context.routing.isTiered || context.routing.replicas(of: key).isStoredHere else {
                 // This replica has no say, and is not behind for having missed it.
-                let partition = context.routing.partition(of: key)
-                if let cutMs = task.cutMs {
-                    store.advanceWatermark(of: partition, to: cutMs, &context)
+                if let ms = work.watermarkMs {
+                    store.advanceWatermark(of: partition, to: ms, &context)
                 }
-                task.next += 1
+                work.next += 1
                 continue
             }
             guard let handle = store.find(key, &context) else {
-                loadAhead(&task, &shared, &store, &context)
-                tasks[number] = task
-                if !shared.park(.tombstone(number), for: key, &store, &context) {
-                    interrupt(number)
+                loadAhead(&work, &store, &context)
+                if !KeyLoad.begin(key, task: task, &store, &context) {
+                    work.rejectNext()
+                    waiting.append(task)
                 }
-                return
+                return tasks[task] = work
             }
-            shared.spend(Pacer.recordCost, of: payer, &store, &context)
+            store.spend(Pacer.recordCost, of: payer, &context.pacer)
             // The sweeper may not have come by yet.
             store.expire(handle: handle, &context)
-            let held = KeyMark(value: tombstone.treeMark, isTombstone: !tombstone.livesOn)
-            if !(store.isIdle(handle) && store.digest(of: handle) == held) {
-                task.refused.append(UInt16(task.next))
-            } else if let cutMs = task.cutMs {
+            let expected = KeyMark(value: tombstone.treeDigest, isTombstone: !tombstone.livesOn)
+            if !(store.isIdle(handle) && store.digest(of: handle) == expected) {
+                work.rejected.append(UInt16(work.next))
+            } else if let ms = work.watermarkMs {
                 if tombstone.livesOn {
                     store.retireDeparted(handle: handle, &context)
                 } else {
                     store.purge(handle: handle, &context)
                 }
-                store.advanceWatermark(of: context.routing.partition(of: key), to: cutMs, &context)
+                store.advanceWatermark(of: partition, to: ms, &context)
             }
-            task.batch = max(task.batch, store.batch(of: handle))
-            task.next += 1
+            work.batch = max(work.batch, store.batch(of: handle))
+            work.next += 1
         }
-        tasks[number] = nil
-        finish(task, &shared, &context)
+        // A confirmed tombstone must survive a power failure: no other replica will bring it back.
+        let hold = Hold(batch: work.batch, isDurable: work.watermarkMs == nil)
+        if hold.isDurable, !context.batches.isReached(hold) { context.syncSoon() }
+        let response = PurgeResponse.rejected(work.rejected)
+        switch work.leader {
+        case .peer(let requester):
+            requester.respond(response, after: context.batches.left(of: hold), &context)
+        case .local(let id): localResponses.append((id, response, hold))
+        }
     }
 
-    /// Asks for the records that follow the next one, as far as that leaves room for clients.
+    /// Loads the records after the next one, as far as that leaves room for clients.
     private func loadAhead(
-        _ task: inout Work, _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ work: inout Work, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        guard task.requested <= task.next else { return }
-        task.requested = task.next + 1
-        let end = min(task.next + Self.loadsMax, task.tombstones.count)
-        while task.requested < end, store.loads.count < context.settings.parkedMax / 16 {
-            let key = ObjectKey(task.tombstones[task.requested].key)
-            task.requested += 1
+        guard work.requested <= work.next else { return }
+        work.requested = work.next + 1
+        let end = min(work.next + Self.loadsMax, work.tombstones.count)
+        while work.requested < end, store.loads.count < context.settings.parkedMax / 16 {
+            let key = ObjectKey(work.tombstones[work.requested].key)
+            work.requested += 1
             guard store.peek(key) == nil, context.routing.replicas(of: key).isStoredHere
             else { continue }
-            guard shared.park(.expiry, for: key, &store, &context) else { return }
+            if !KeyLoad.begin(key, task: Self.expiryTask, &store, &context) { break }
         }
-    }
-
-    /// The record of the tombstone that is next cannot be had.
-    mutating func interrupt(_ number: UInt64) {
-        guard var task = tasks[number] else { return }
-        task.refused.append(UInt16(task.next))
-        task.next += 1
-        tasks[number] = task
-        waiting.append(number)
-    }
-
-    /// What is confirmed must outlive a loss of power: nobody else will bring it back.
-    private mutating func finish(
-        _ task: Work, _ shared: inout MaintenanceContext, _ context: inout ShardContext
-    ) {
-        let isDurable = task.cutMs == nil
-        let hold = Hold(batch: task.batch, isDurable: isDurable)
-        if isDurable, !context.batches.isReached(hold) { context.syncSoon() }
-        switch task.asker {
-        case .peer(let link):
-            let answer = PeerMessage.treeTold(id: task.id, .differing(task.refused))
-            context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
-        case .own:
-            unsettled.append((task.id, task.refused, hold))
-            settle(&shared, &context)
-        }
-    }
-
-    /// Batches are written, or durable.
-    mutating func settle(_ shared: inout MaintenanceContext, _ context: inout ShardContext) {
-        guard !unsettled.isEmpty else { return }
-        for one in unsettled where context.batches.isReached(one.hold) {
-            let answer = PeerMessage.treeTold(id: one.id, .differing(one.refused))
-            shared.notices.post(.healing(.purgeAnswered(one.id, answer)), &context)
-        }
-        unsettled.removeAll { context.batches.isReached($0.hold) }
     }
 }

@@ -13,19 +13,17 @@ internal import MartletRecords
 /// - Every value that a purged tombstone superseded is stamped at or before W. The round takes W
 ///   from the members' hybrid clocks, which may run ahead of the common clock, and waits until the
 ///   common clock has passed it.
-/// - Every write that is stamped at or before W is known to every replica. No member gives such a
+/// - Every write that is stamped at or before W is known to every replica. No member issues such a
 ///   timestamp any more, none keeps a hint, and the replicas have been compared after that.
-///
-/// Confined to its shard.
 struct PurgeRound: Sendable {
     enum Stage: Sendable {
         /// Nothing is in flight: before the first request, during the rest, or before a retry.
         case waiting
-        /// Members report the latest timestamp that they have given or taken.
+        /// Members report the latest timestamp that they have issued or accepted.
         case probing
         /// Members move their hybrid clocks past the watermark.
         case fencing
-        case askingForHints
+        case checkingHints
         case comparing
         /// Everything is proved. Few rounds delete at once.
         case proved
@@ -38,22 +36,22 @@ struct PurgeRound: Sendable {
         var deletions: Int
     }
 
+    static let timeoutNs: UInt64 = 10_000_000_000
     /// How long anti-entropy may try to find a replica equal before keys are compared, at most.
     private static let equalityNsMax: UInt64 = 1_000_000_000
 
     private(set) var replicas: ReplicaSet
     let startNs: UInt64
-    /// Whether contexts may name members that are gone, so that every record is read.
+    /// Whether contexts may name former members, so that every record is read.
     let readsAll: Bool
     private(set) var stage = Stage.waiting
-    private var poll: PurgePoll?
     private var retryNs: UInt64 = 0
     private(set) var isProbed = false
     /// The latest timestamp that a member has reported, and who that was.
     private var latest: (ms: UInt64, node: NodeNumber)
     /// Members that have reported one. Releases that do not cannot take a `PurgeComparison` either.
     private var reporters: [NodeNumber] = []
-    private var cutMs: UInt64 = 0
+    private var watermarkMs: UInt64 = 0
     /// When replicas were first compared for this watermark, and when the present pass began.
     private var comparing: (firstNs: UInt64, sinceNs: UInt64)?
     private var comparisons: [PurgeComparison] = []
@@ -69,15 +67,17 @@ struct PurgeRound: Sendable {
     var partition: PartitionID { replicas.partition }
     var isDone: Bool { deletion?.isDone ?? false }
     var comparesKeys: Bool { !comparisons.isEmpty }
-    var dissenter: NodeNumber? { deletion?.dissenter }
+    /// The last replica that did not hold a tombstone.
+    private(set) var dissenter: NodeNumber?
 
     private func restNs(_ context: borrowing ShardContext) -> UInt64 {
-        injected(.purgesAtOnce) ? 0 : context.settings.purgeRestNs
+        if injected(.purgesAtOnce) { return 0 }
+        return context.settings.purgeRestNs
     }
 
     // MARK: Waiting
 
-    /// Whether a waiting round may go on. `purge-rest` counts as it is now.
+    /// Whether a waiting round may continue, by the current value of `purge-rest`.
     func isDue(_ context: borrowing ShardContext) -> Bool {
         let nowNs = context.now.monotonicNs
         return retryNs <= nowNs && (!isProbed || startNs + restNs(context) <= nowNs)
@@ -94,152 +94,167 @@ struct PurgeRound: Sendable {
     }
 
     /// Gives up what is in flight. The rest and the timestamps still count at the next attempt.
-    mutating func suspend(
-        untilNs: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+    mutating func suspend(untilNs: UInt64, _ changes: inout ChangeFilter) {
         (stage, retryNs) = (.waiting, untilNs)
-        (poll, comparing, comparisons, deletion) = (nil, nil, [], nil)
-        _ = store.changes.endComparison(of: partition)
+        (comparing, comparisons, deletion, dissenter) = (nil, [], nil, nil)
+        _ = changes.endComparison(of: partition)
     }
 
-    /// Goes on under another topology; false if that has changed who holds the partition.
-    mutating func follow(_ store: inout ReplicaStore, _ context: inout ShardContext) -> Bool {
-        let present = context.routing.replicas(of: partition)
+    /// Adopts the replica set of a new topology; false if the partition has other holders there.
+    mutating func follow(_ present: ReplicaSet) -> Bool {
         guard isProbed, present.view.fence <= replicas.view.epoch,
             present.nodes[..<present.holders] == replicas.nodes[..<replicas.holders]
         else { return false }
         replicas = present
-        suspend(untilNs: 0, &store, &context)
         return true
-    }
-
-    /// Whether the proof so far is void without a node that may have restarted.
-    func depends(on node: NodeNumber) -> Bool {
-        poll?.waiting.contains(node) ?? false || replicas.holderPlace(of: node) != nil
     }
 
     // MARK: Members
 
     /// Begins the next attempt of a round that is due.
     mutating func start(
-        _ inFlight: some InFlightRequests, _ exchanges: Exchanges,
-        _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
+        _ pairs: ReplicaPairs, _ inFlight: some InFlightRequests, _ store: ReplicaStore,
         _ context: inout ShardContext
-    ) throws(PurgeHold) {
+    ) throws(PurgeBlocker) -> [PurgeAction] {
+        invariant(stage == .waiting, "a purge round was started twice")
         let own = context.routing.node
-        try checkVerified(exchanges, context)
-        guard context.clock.isSound else { throw PurgeHold(node: own, reason: .clock) }
-        // Hints may wait with any member, and those of one that is away are not known.
-        for node in members(context)
-        where !context.routing.canReach(node) || exchanges.partners[node] == nil {
-            throw PurgeHold(node: node, reason: .unreachable)
+        try checkVerified(context)
+        guard context.clock.isSound else { throw PurgeBlocker(node: own, reason: .clock) }
+        // Any member may keep hints, and those of one that is away are not known.
+        for node in members(context.routing)
+        where !context.routing.canReach(node) || !pairs.supportsTrees(node) {
+            throw PurgeBlocker(node: node, reason: .unreachable)
         }
         guard isProbed else {
             latest = (max(context.now.wallMs, store.latestStampMs(context)), own)
-            return ask(.probing, &shared, &context)
+            return poll(.latestTimestamp, in: .probing, context.routing)
         }
         // The margin is for members that report nothing, or have forgotten by a restart.
-        cutMs = latest.ms + restNs(context) / 4_000_000
-        guard context.clock.pass(watermarkMs: cutMs, context.now) else {
-            throw PurgeHold(node: own, reason: .clock)
+        watermarkMs = latest.ms + restNs(context) / 4_000_000
+        guard context.clock.pass(watermarkMs: watermarkMs, context.now) else {
+            throw PurgeBlocker(node: own, reason: .clock)
         }
-        guard
-            Self.expectsNoHints(of: partition, inFlight, &store, &context)
-                || injected(.purgesBeforeHints)
-        else { throw PurgeHold(node: own, reason: .keepsHints) }
-        ask(.fencing, &shared, &context)
+        var keepsHints = Self.mayKeepHints(of: partition, inFlight, store.hints, context)
+        if injected(.purgesBeforeHints) { keepsHints = false }
+        if keepsHints { throw PurgeBlocker(node: own, reason: .keepsHints) }
+        return poll(.passWatermark(ms: watermarkMs), in: .fencing, context.routing)
     }
 
-    private func checkVerified(_ exchanges: Exchanges, _ context: ShardContext) throws(PurgeHold) {
-        guard exchanges.isUnverified(partition, context) else { return }
-        throw PurgeHold(node: context.routing.node, reason: .unverified)
+    /// Whether this node keeps a hint of the partition, or a write that began before the round's
+    /// rest can still leave one.
+    static func mayKeepHints(
+        of partition: PartitionID, _ inFlight: some InFlightRequests, _ hints: HintStore,
+        _ context: ShardContext
+    ) -> Bool {
+        let nowNs = context.now.monotonicNs
+        let startedNs = nowNs - min(context.settings.purgeRestNs, nowNs)
+        let positions = context.routing.partitioning.positions(of: partition)
+        return !hints.keepsNothing(of: partition)
+            || inFlight.isWriting(in: positions, startedNs: startedNs)
     }
 
-    private func members(_ context: ShardContext) -> [NodeNumber] {
-        context.routing.members.filter { node in
-            node != context.routing.node
-                && (!injected(.purgesBeforeHints) || replicas.holderPlace(of: node) != nil)
+    private func checkVerified(_ context: ShardContext) throws(PurgeBlocker) {
+        if Verification.isUnverified(partition, context) {
+            throw PurgeBlocker(node: context.routing.node, reason: .unverified)
         }
     }
 
-    private mutating func ask(
-        _ next: Stage, _ shared: inout MaintenanceContext, _ context: inout ShardContext
-    ) {
-        let position = replicas.firstPosition
-        let question: TreeQuestion =
-            next == .askingForHints
-            ? .hints(position: position)
-            : .cut(position: position, cutMs: next == .fencing ? cutMs : PurgeParticipant.probe)
+    private func members(_ routing: Routing) -> [NodeNumber] {
+        var members = routing.members.filter { $0 != routing.node }
+        if injected(.purgesBeforeHints) {
+            members.removeAll { replicas.holderPlace(of: $0) == nil }
+        }
+        return members
+    }
+
+    private mutating func poll(_ request: PurgeRequest, in next: Stage, _ routing: Routing)
+        -> [PurgeAction]
+    {
         stage = next
-        poll = PurgePoll(members(context), question, about: replicas, &shared, &context)
-        finishPoll(&shared, &context)
+        let members = members(routing)
+        return members.isEmpty
+            ? finishPoll(request, rejected: [], routing) : [.poll(request, members)]
     }
 
-    private mutating func noteMember(
-        _ answer: PeerMessage, from node: NodeNumber, _ shared: inout MaintenanceContext,
-        _ context: inout ShardContext
-    ) throws(PurgeHold) {
-        guard case .treeTold(_, let told) = answer else { throw PurgeHold(answer, from: node) }
-        if stage == .probing, case .behind(let ms) = told {
+    mutating func note(_ response: PurgeResponse, from node: NodeNumber, _ context: ShardContext)
+        throws(PurgeBlocker)
+    {
+        switch response {
+        case .latestTimestamp(let ms?):
             reporters.append(node)
             if ms > latest.ms { latest = (ms, node) }
-            guard !isOutdated(context) else { throw PurgeHold(node: node, reason: .clock) }
-        } else if stage == .askingForHints, told != .differing([]) {
-            throw PurgeHold(node: node, reason: .keepsHints)
+            if isOutdated(context) { throw PurgeBlocker(node: node, reason: .clock) }
+        case .hints(areKept: true): throw PurgeBlocker(node: node, reason: .keepsHints)
+        case .rejected(let indices): if !indices.isEmpty { dissenter = node }
+        case .latestTimestamp(nil), .watermarkPassed, .hints(areKept: false): break
         }
-        poll?.noteAnswer(from: node)
-        finishPoll(&shared, &context)
     }
 
-    private mutating func finishPoll(
-        _ shared: inout MaintenanceContext, _ context: inout ShardContext
-    ) {
-        guard poll?.waiting.isEmpty ?? false else { return }
-        poll = nil
-        if stage == .probing {
-            (stage, isProbed) = (.waiting, true)
-        } else if stage == .fencing, !injected(.purgesBeforeHints) {
-            ask(.askingForHints, &shared, &context)
-        } else {
+    /// Every node has responded.
+    ///
+    /// - Parameter rejected: the indices of the tombstones that any of them has rejected.
+    mutating func finishPoll(_ request: PurgeRequest, rejected: Set<UInt16>, _ routing: Routing)
+        -> [PurgeAction]
+    {
+        if injected(.purgesBeforeHints), stage == .fencing {
             stage = .comparing
+            return []
         }
+        switch (stage, request) {
+        case (.probing, .latestTimestamp): (stage, isProbed) = (.waiting, true)
+        case (.fencing, .passWatermark): return poll(.hints, in: .checkingHints, routing)
+        case (.checkingHints, .hints): stage = .comparing
+        case (.deleting, .confirm(let tombstones)):
+            let agreed = tombstones.indices.filter { !rejected.contains(UInt16($0)) }
+            return deletion?.finishBatch(confirmed: agreed.map { tombstones[$0] }) ?? []
+        case (.deleting, .delete): return deletion?.finishBatch(confirmed: []) ?? []
+        case (_, _): fatalError("a purge request has outlived the stage \(stage)")
+        }
+        return []
     }
 
     // MARK: Replicas
 
-    /// Called every tick, unless the round is waiting.
     mutating func tick(
-        _ room: inout Room, _ exchanges: inout Exchanges, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) throws(PurgeHold) {
-        try checkVerified(exchanges, context)
-        try poll?.checkTimeout(context)
-        if stage == .comparing { try compare(&room, &exchanges, &store, &context) }
-        guard stage == .proved, room.deletions > 0 else { return }
-        room.deletions -= 1
-        stage = .deleting
-        deletion = PurgeDeletion(replicas, cutMs: cutMs, readsAll: readsAll)
+        _ room: inout Room, _ pairs: ReplicaPairs, _ changes: inout ChangeFilter,
+        _ context: ShardContext
+    ) throws(PurgeBlocker) -> [PurgeAction] {
+        try checkVerified(context)
+        let actions = stage == .comparing ? try compare(&room, pairs, &changes, context) : []
+        if stage == .proved, room.deletions > 0 {
+            room.deletions -= 1
+            stage = .deleting
+            deletion = PurgeDeletion(replicas, watermarkMs: watermarkMs, readsAll: readsAll)
+        }
+        return actions
     }
 
     private mutating func compare(
-        _ room: inout Room, _ exchanges: inout Exchanges, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) throws(PurgeHold) {
-        let nowNs = context.now.monotonicNs
+        _ room: inout Room, _ pairs: ReplicaPairs, _ changes: inout ChangeFilter,
+        _ context: ShardContext
+    ) throws(PurgeBlocker) -> [PurgeAction] {
+        let (nowNs, own) = (context.now.monotonicNs, context.routing.node)
         let (firstNs, sinceNs) = comparing ?? (nowNs, nowNs)
-        if comparing == nil { beginPass(firstNs: nowNs, &exchanges, &store, &context) }
-        let unequal = replicas.nodes[..<replicas.holders].filter { peer in
-            peer != context.routing.node && !injected(.purgesByMajority)
-                && !exchanges.isVerified(partition, with: peer, sinceNs: sinceNs)
+        var actions = comparing == nil ? [beginPass(firstNs: nowNs, nowNs, &changes)] : []
+        var unequal = replicas.nodes[..<replicas.holders].filter { peer in
+            peer != own && !pairs.isEqual(partition, with: peer, sinceNs: sinceNs)
                 && !comparisons.contains { $0.peer == peer && $0.isDone }
         }
-        comparisons.removeAll { !$0.isDone && !unequal.contains($0.peer) }
-        let isLate = firstNs + 2 * context.settings.purgeRestNs + PurgePoll.timeoutNs < nowNs
+        if injected(.purgesByMajority) { unequal = [] }
+        // Anti-entropy has been faster than these.
+        let overtaken = comparisons.filter { !$0.isDone && !unequal.contains($0.peer) }.map(\.peer)
+        comparisons.removeAll { overtaken.contains($0.peer) }
+        actions += overtaken.map { .cancelComparison(with: $0) }
+        let isLate = firstNs + 2 * context.settings.purgeRestNs + Self.timeoutNs < nowNs
         guard !unequal.isEmpty else {
             comparisons = []
-            if store.changes.endComparison(of: partition) { return stage = .proved }
-            guard !isLate else { throw PurgeHold(node: context.routing.node, reason: .differs) }
-            return beginPass(firstNs: firstNs, &exchanges, &store, &context)
+            if changes.endComparison(of: partition) {
+                stage = .proved
+                return actions
+            }
+            // This replica has gained a write from before the watermark, which others may lack.
+            if isLate { throw PurgeBlocker(node: own, reason: .differs) }
+            return actions + [beginPass(firstNs: firstNs, nowNs, &changes)]
         }
         let isHot = sinceNs + min(restNs(context) / 4, Self.equalityNsMax) <= nowNs
         for peer in unequal where !comparisons.contains(where: { $0.peer == peer }) {
@@ -248,81 +263,68 @@ struct PurgeRound: Sendable {
                 comparesKeys || room.comparisons > 0
             {
                 if !comparesKeys { room.comparisons -= 1 }
-                comparisons.append(PurgeComparison(with: peer, replicas, context))
+                comparisons.append(PurgeComparison(of: partition, with: peer, context))
             } else if isLate {
-                throw PurgeHold(node: peer, reason: .differs)
+                throw PurgeBlocker(node: peer, reason: .differs)
             }
         }
+        return actions
     }
 
-    private mutating func beginPass(
-        firstNs: UInt64, _ exchanges: inout Exchanges, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        let nowNs = context.now.monotonicNs
+    private mutating func beginPass(firstNs: UInt64, _ nowNs: UInt64, _ changes: inout ChangeFilter)
+        -> PurgeAction
+    {
         comparing = (firstNs, nowNs)
-        store.changes.beginComparison(of: partition, cutMs: cutMs)
-        exchanges.compareSoon(partition, sinceNs: nowNs, nowNs)
+        changes.beginComparison(of: partition, cutMs: watermarkMs)
+        return .compareTrees
     }
 
-    /// Sends and reads what may be sent and read now. Called after every event.
-    mutating func goOn(
-        _ participant: inout PurgeParticipant, _ wakeNs: inout UInt64,
-        _ shared: inout MaintenanceContext, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) throws(PurgeHold) {
+    /// What may be sent and read now. Called after every event.
+    mutating func proceed(_ trees: Forest, _ context: ShardContext) throws(PurgeBlocker)
+        -> [PurgeAction]
+    {
+        var actions = deletion?.proceed(trees.whole) ?? []
         for index in comparisons.indices {
-            try comparisons[index].goOn(store.trees, &wakeNs, &shared, &store, &context)
+            actions += try comparisons[index].proceed(trees, context)
         }
-        try deletion?.goOn(&participant, &wakeNs, &shared, &store, &context)
-    }
-
-    // MARK: Events
-
-    func awaits(_ id: UInt64, from node: NodeNumber) -> Bool {
-        poll?.awaits(id, from: node) ?? false || deletion?.awaits(id, from: node) ?? false
-            || comparisons.contains { $0.awaits(id, from: node) }
+        return actions
     }
 
     mutating func note(
-        _ answer: PeerMessage, to id: UInt64, from node: NodeNumber,
-        _ participant: inout PurgeParticipant, _ shared: inout MaintenanceContext,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) throws(PurgeHold) {
-        if poll != nil {
-            try noteMember(answer, from: node, &shared, &context)
-        } else if let index = comparisons.firstIndex(where: { $0.peer == node }) {
-            try comparisons[index].note(answer, to: id, store.trees, &shared, &context)
-        } else {
-            try deletion?.note(answer, to: id, from: node, &participant, &shared, &store, &context)
-        }
+        _ response: PeerResponse, to step: PurgeComparison.Step, _ trees: Forest, _ nowNs: UInt64
+    ) throws(PurgeBlocker) -> [PurgeAction] {
+        let index = comparison(with: response.node)
+        return try comparisons[index].note(response, to: step, trees, nowNs)
     }
 
-    func awaits(scan token: UInt64) -> Bool {
-        deletion?.awaits(scan: token) ?? comparisons.contains { $0.awaits(scan: token) }
+    private func comparison(with peer: NodeNumber) -> Int {
+        guard let index = comparisons.firstIndex(where: { $0.peer == peer }) else {
+            fatalError("a request has outlived its comparison")
+        }
+        return index
+    }
+
+    // MARK: Scans
+
+    /// A `PurgeAction.scan` has begun.
+    mutating func noteScan(_ scan: BackgroundScan, of range: KeyRange, for peer: NodeNumber?) {
+        if let peer { return comparisons[comparison(with: peer)].noteScan(scan) }
+        deletion?.reading = (scan, range.to)
+    }
+
+    /// The round's scan with this token; nil if it has none.
+    func scan(_ token: ReadToken) -> BackgroundScan? {
+        let scans = comparisons.map(\.reading?.scan) + [deletion?.reading?.scan]
+        return scans.compactMap(\.self).first { $0.token == token }
     }
 
     mutating func finishScan(
-        _ token: UInt64, _ outcome: ScanOutcome, _ shared: inout MaintenanceContext,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) throws(PurgeHold) {
-        if let index = comparisons.firstIndex(where: { $0.awaits(scan: token) }) {
-            try comparisons[index].finishScan(outcome, &shared, &store, &context)
-        } else {
-            try deletion?.finishScan(outcome, &shared, &store, &context)
+        _ token: ReadToken, _ outcome: ScanOutcome, _ changes: ChangeFilter, _ routing: Routing
+    ) throws(PurgeBlocker) -> [PurgeAction] {
+        if let index = comparisons.firstIndex(where: { $0.reading?.scan.token == token }) {
+            return [try comparisons[index].finishScan(outcome)]
         }
-    }
-
-    /// Whether this node keeps no hint of the partition, and no write that began before the round's
-    /// rest can still leave one.
-    static func expectsNoHints(
-        of partition: PartitionID, _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) -> Bool {
-        let startedNs =
-            context.now.monotonicNs - min(context.settings.purgeRestNs, context.now.monotonicNs)
-        let positions = context.routing.partitioning.positions(of: partition)
-        return store.hints.keepsNothing(of: partition)
-            && !inFlight.isWriting(in: positions, startedNs: startedNs)
+        try deletion?.finishScan(outcome, changes, routing)
+        return []
     }
 }

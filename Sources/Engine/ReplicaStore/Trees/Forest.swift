@@ -69,6 +69,15 @@ struct Forest: Sendable {
     /// The tree of those keys of the partition; nil as long as it is not known.
     subscript(partition: PartitionID, share: KeyShare?) -> SumTree? { trees(of: share)?[partition] }
 
+    /// Whether the partition has keys that are not the share's; nil as long as that is not known.
+    func hasKeys(in partition: PartitionID, outside share: KeyShare?) -> Bool? {
+        guard let share else { return false }
+        guard let index = shared.indices.first(where: { shared[$0].share == share }),
+            let all = whole[partition]?.total.count, let own = shared[index][partition]?.total.count
+        else { return nil }
+        return all != own
+    }
+
     /// See `Trees.estimate`.
     func estimate(of partition: PartitionID, _ share: KeyShare?) -> SumTree {
         (trees(of: share) ?? whole).estimate(of: partition)

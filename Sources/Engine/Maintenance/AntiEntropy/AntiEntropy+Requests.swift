@@ -1,0 +1,93 @@
+internal import MartletAntiEntropy
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletPlacement
+
+/// Serving another replica that compares its Merkle trees with this one's.
+extension AntiEntropy {
+    /// A partition that cannot be compared now counts as different. Its exchange will tell why.
+    mutating func serve(
+        roots: [PartitionRoot], _ requester: PeerRequester, _ trees: Forest,
+        _ context: inout ShardContext
+    ) {
+        let nowNs = context.now.monotonicNs
+        var differing: [UInt16] = []
+        for (place, root) in roots.prefix(Int(UInt16.max)).enumerated() {
+            let partition = PartitionID(rawValue: root.partition)
+            turns.release(requester.node, from: partition, nowNs)
+            if let index = pairs.index(of: partition, requester.node),
+                context.routing.acceptsRepair(requester.header, of: partition),
+                let total = pairs.all[index].tree(in: trees)?.total,
+                !Self.differs(total.mark(salt: requester.id, isLeaf: false) != root.digest, total)
+            {
+                noteEqual(index, asOf: nowNs, &context)
+            } else {
+                differing.append(UInt16(place))
+            }
+        }
+        requester.respond(AntiEntropyResponse.differing(differing), &context)
+    }
+
+    mutating func serve(
+        sums nodes: [TreeNode], scale: Int, span: Int, of partition: PartitionID,
+        _ requester: PeerRequester, _ trees: Forest, _ context: inout ShardContext
+    ) {
+        let (partitioning, nowNs) = (context.routing.partitioning, context.now.monotonicNs)
+        // Below the root there are differences to send, so replicas take turns.
+        let isRoot = scale == 0 && span == Segments.count(of: partitioning)
+        guard isRoot || admit(requester, to: partition, context) else {
+            return requester.refuse(.overloaded, &context)
+        }
+        var endsTurn = isRoot
+        defer {
+            if endsTurn, !requester.isPurge {
+                turns.release(requester.node, from: partition, nowNs)
+            }
+        }
+        guard
+            let tree = trees[partition, context.routing.share(of: partition, with: requester.node)]
+        else { return requester.refuse(.overloaded, &context) }
+        guard scale <= Segments.scaleMax(of: partitioning), nodes.count <= Int(UInt16.max) + 1,
+            case let count = Segments.count(of: partitioning, scale: scale),
+            nodes.allSatisfy({ span > 0 && Int($0.first) + span <= count })
+        else { return requester.refuse(.corrupt, &context) }
+        let differing = nodes.indices.filter { index in
+            let (node, first) = (nodes[index], Int(nodes[index].first))
+            let run = first..<first + span
+            let differs = tree.differs(from: node.digest, in: run, scale: scale, salt: requester.id)
+            return Self.differs(differs, tree.sum(of: run, scale: scale))
+        }
+        if differing.isEmpty {
+            endsTurn = true
+            if isRoot, let index = pairs.index(of: partition, requester.node) {
+                noteEqual(index, asOf: nowNs, &context)
+            }
+        }
+        requester.respond(AntiEntropyResponse.differing(differing.map { UInt16($0) }), &context)
+    }
+
+    /// Whether the requester may search the partition for differences. One replica does so at a
+    /// time; of two that begin at once, the higher node gives way so that one of them finishes.
+    mutating func admit(
+        _ requester: PeerRequester, to partition: PartitionID, _ context: ShardContext
+    ) -> Bool {
+        // A purge does not wait for its turn: the exchanges of a hot partition hardly ever end.
+        if requester.isPurge { return true }
+        // Purged values must be dropped first, and only this replica can do that.
+        if lags[partition]?.source != nil { return false }
+        let nowNs = context.now.monotonicNs
+        let own = running.firstIndex { $0.partition == partition && $0.exchange.isBelowRoot }
+        if let own {
+            guard requester.node < context.routing.node else { return false }
+            end(own, dueNs: nowNs + Self.retryNs)
+        }
+        return turns.admit(requester.node, to: partition, nowNs)
+    }
+
+    private static func differs(_ differs: Bool, _ own: @autoclosure () -> KeySum) -> Bool {
+        if injected(.repairsTheSame), own().count > 0 { return true }
+        if injected(.comparesNothing) { return false }
+        return differs
+    }
+}

@@ -1,0 +1,106 @@
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+
+/// The sender of a request that a job serves.
+struct PeerRequester: Sendable {
+    let node: NodeNumber
+    let link: LinkID
+    let id: UInt64
+    let header: PeerFrameHeader
+
+    /// Whether a round of tombstone GC waits for the response.
+    var isPurge: Bool { BackgroundRequestKind(of: id) == .purge }
+
+    func respond(
+        _ response: some MaintenanceResponse, after hold: Hold = .none,
+        _ context: inout ShardContext
+    ) { context.effects.append(.answer(link, response.message(id: id), after: hold)) }
+
+    func refuse(_ refusal: PeerMessage.Refusal, _ context: inout ShardContext) {
+        context.refuse(id, refusal, link)
+    }
+}
+
+/// Checking peers' requests against the topology, and passing them to the jobs that serve them.
+extension Maintenance {
+    /// Refuses a request that would exchange data with a replica whose purge watermark is unknown.
+    @inline(__always)
+    mutating func refuses(
+        _ message: PeerMessage, from node: NodeNumber, _ link: LinkID, _ context: inout ShardContext
+    ) -> Bool {
+        guard !verification.isSettled,
+            let id = verification.blockedRequest(message, from: node, context.routing)
+        else { return false }
+        context.refuse(id, .overloaded, link)
+        return true
+    }
+
+    mutating func serve(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
+        _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        if case .handoff(let id, let entries) = message {
+            // They are all of one partition.
+            guard let first = entries.first, context.accepts(header, about: ObjectKey(first.key)),
+                !context.routing.isSplit(since: header)
+            else { return context.refuse(id, .epoch, link) }
+            let handoff = IncomingHandoff(link: link, id: id, entries: entries)
+            return handoffReceiver.serve(handoff, &store, &context)
+        }
+        if case .hintsWanted(let id, let key) = message {
+            return explain.listHints(of: ObjectKey(key), id: id, link: link, &store, &context)
+        }
+        guard case .tree(let id, let wire) = message else {
+            fatalError("Maintenance was given a request that it does not serve")
+        }
+        let requester = PeerRequester(node: node, link: link, id: id, header: header)
+        let request = MaintenanceRequest(wire, isFromPurge: requester.isPurge)
+        let position = Position(rawValue: wire.position)
+        let partition = context.routing.partitioning.partition(of: position)
+        if let refusal = Self.refusal(of: request, about: partition, requester, &context) {
+            return requester.refuse(refusal, &context)
+        }
+        switch request {
+        case .antiEntropy(.roots(let roots)):
+            antiEntropy.serve(roots: roots, requester, store.trees, &context)
+        case .antiEntropy(.sums(let scale, let span, let nodes)):
+            antiEntropy.serve(
+                sums: nodes, scale: Int(scale), span: Int(span), of: partition, requester,
+                store.trees, &context)
+        case .antiEntropy(.keys(let keys)):
+            guard antiEntropy.admit(requester, to: partition, context) else {
+                return requester.refuse(.overloaded, &context)
+            }
+            keyComparisons.serve(keys, of: partition, requester, &store, &context)
+        case .purge(let request):
+            tombstoneGC.serve(request, of: partition, requester, inFlight, &store, &context)
+        case .watermark(let ms):
+            verification.serve(watermarkMs: ms, of: partition, requester, store.trees, &context)
+        case .stream(let start):
+            rebalance.serve(streamFrom: start, requester, store.trees, &context)
+        }
+    }
+
+    private static func refusal(
+        of request: MaintenanceRequest, about partition: PartitionID, _ requester: PeerRequester,
+        _ context: inout ShardContext
+    ) -> PeerMessage.Refusal? {
+        guard !context.confirmation.isSuspended else { return .epoch }
+        let needsReplica: Bool
+        switch request {
+        // These name their partitions themselves, and their jobs check each.
+        case .antiEntropy(.roots), .stream: return nil
+        case .watermark, .purge(.latestTimestamp), .purge(.passWatermark), .purge(.hints):
+            needsReplica = false
+        case .antiEntropy(.sums), .antiEntropy(.keys), .purge(.confirm), .purge(.delete):
+            needsReplica = true
+        }
+        guard context.routing.acceptsRepair(requester.header, of: partition) else { return .epoch }
+        if requester.isPurge, Verification.isUnverified(partition, context) { return .unreadable }
+        let isMisdirected = needsReplica && !context.routing.replicas(of: partition).isStoredHere
+        return isMisdirected ? .notReplica : nil
+    }
+}

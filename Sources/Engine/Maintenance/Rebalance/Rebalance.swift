@@ -1,0 +1,165 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+
+/// A shard's part in moving partitions: streaming them, verifying that nothing is missing, and
+/// cleaning up keys that now belong only to others.
+struct Rebalance: MaintenanceJob {
+    typealias View = ReplicaPairs
+
+    enum Notice: Sendable {
+        /// A replica has reported its purge watermark, and this one is not behind a purge.
+        case watermarkReported(PartitionID, WatermarkResponse, by: NodeNumber)
+    }
+
+    var outbox = Outbox<MaintenanceNotice>()
+    private var incoming = IncomingStreams()
+    private var source = StreamSource()
+    private var moves = MoveVerifications()
+    private var lastCopies = LastCopyChecks()
+    private var cleanup = Cleanup()
+    private var epoch: UInt64 = 0
+    /// Whether the topology that is being adopted splits the partitions.
+    private var isSplitting = false
+
+    @inline(__always)
+    var wakeNs: UInt64 { min(min(incoming.wakeNs, source.wakeNs), cleanup.wakeNs) }
+
+    /// What this shard reports to the leader of the plan.
+    func progress(
+        _ pairs: ReplicaPairs, _ inFlight: some InFlightRequests, _ store: ReplicaStore,
+        _ context: ShardContext
+    ) -> MoveProgress {
+        let own = context.routing.transfers.filter {
+            $0.verifier == context.routing.node && context.isOfThisShard($0.partition)
+        }
+        // These have done what their stage asks, even if the power fails.
+        let verified = own.filter { transfer in
+            switch transfer.stage {
+            // With a wrong clock this node would refuse to serve what others give up for it.
+            case .seeding: context.clock.isSound && incoming.isDurable(transfer.partition, context)
+            case .filling: moves.isVerified(transfer, pairs, context)
+            case .dropping: cleanup.isDone(transfer.partition, store.trees, context)
+            case .announced, .serving, .withdrawn: false
+            }
+        }
+        var drainedEpoch = min(context.routing.epoch, inFlight.oldestEpoch)
+        if injected(.skipsDrain) { drainedEpoch = context.routing.epoch }
+        let checkedEpoch = lastCopies.settledEpoch(pairs, store.trees, context.routing)
+        var progress = MoveProgress(
+            settledEpoch: min(drainedEpoch, checkedEpoch), verified: verified.map(\.partition))
+        progress.keepsHints = !store.hints.accounts.isEmpty
+        return progress
+    }
+
+    // MARK: Time
+
+    mutating func beginTick(_: inout ReplicaStore, _ context: inout ShardContext) {
+        if epoch != context.routing.epoch { followMoves(&context) }
+    }
+
+    mutating func tick(
+        _ pairs: ReplicaPairs, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        moves.tick(pairs, store, &context)
+        for (partition, sinceNs) in lastCopies.tick(&store.trees, context) {
+            outbox.post(.antiEntropy(.compare(partition, sinceNs: sinceNs)), &context)
+        }
+    }
+
+    mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        store.sweepMemory(context)
+        source.tick(&context)
+        // Nothing is dropped before a majority has confirmed the topology: a corrupt disk may have
+        // brought back an older one.
+        guard context.confirmation.isConfirmed, context.routing.unverified.topologyState == .current
+        else { return }
+        store.leaveOthers(&context)
+        incoming.tick(&store, &context)
+        cleanup.tick(&store, &context)
+    }
+
+    // MARK: Topology changes
+
+    mutating func split(_: Split, _: inout ReplicaStore, _: inout ShardContext) {
+        (moves, isSplitting) = (MoveVerifications(), true)
+    }
+
+    /// The store has already dropped what the topology gives to others.
+    mutating func follow(
+        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let restarts = exchange(&isSplitting, with: false) || change.isFlush
+        store.trees.follow(&context)
+        store.gain(change, isStreamed: { !restarts && incoming.isDone($0) }, &context)
+        incoming.follow(restarts: restarts, &store, &context)
+        if restarts || change.narrows { cleanup = Cleanup() }
+        followMoves(&context)
+    }
+
+    private mutating func followMoves(_ context: inout ShardContext) {
+        epoch = context.routing.epoch
+        let nowNs = context.now.monotonicNs
+        for partition in moves.follow(context) {
+            outbox.post(.antiEntropy(.compare(partition, sinceNs: nowNs)), &context)
+        }
+        outbox.post(.antiEntropy(.awaitedByMoves(moves.sinceNs)), &context)
+    }
+
+    // MARK: Other events
+
+    mutating func serve(
+        streamFrom start: [UInt8], _ requester: PeerRequester, _ trees: Forest,
+        _ context: inout ShardContext
+    ) { source.serve(from: start, requester, trees, &context) }
+
+    mutating func receive(
+        _ response: PeerResponse, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) { incoming.receive(response, &store, &context) }
+
+    mutating func receive(
+        _ notice: Notice, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch notice {
+        case .watermarkReported(let partition, let response, let node):
+            // Only a move that this node verifies takes over watermarks. One from the future would
+            // stop this node's own writes.
+            if moves.noteWatermark(of: partition, by: node), case .later(let ms) = response,
+                ms <= context.clock.stampLimit(context.now).wallMs
+            {
+                store.advanceWatermark(of: partition, to: ms, &context)
+            }
+        }
+    }
+
+    mutating func noteLost(_ node: NodeNumber, _: inout ReplicaStore, _ context: inout ShardContext)
+    { incoming.noteLost(node, context.now.monotonicNs) }
+
+    mutating func finish(
+        _ result: BulkResult, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch result {
+        case .packed(let token, let records, let next):
+            source.finish(token, records, next: next, &context)
+        case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
+        }
+    }
+
+    mutating func finishScan(
+        _ token: ReadToken, _ outcome: ScanOutcome, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        if let suspect = cleanup.finishScan(token, outcome, &store, &context) {
+            outbox.post(.corruptionRepair(.suspectTree(suspect)), &context)
+        }
+    }
+
+    /// Cleanup has loaded a key. If that has failed, its next scan finds the key again.
+    func finishLoad(_ load: KeyLoad, _ store: inout ReplicaStore, _ context: inout ShardContext) {
+        if case .loaded(let handle) = load.outcome { store.shed(handle: handle, &context) }
+    }
+}
