@@ -4,7 +4,8 @@ import Testing
 @testable import MartletEngine
 
 @Suite struct RequestTableTests {
-    private let (a, b) = (NodeNumber(rawValue: 2), NodeNumber(rawValue: 3))
+    private let a = NodeNumber(rawValue: 2)
+    private let b = NodeNumber(rawValue: 3)
     private var table = RequestTable<String>(.purge)
 
     @Test mutating func `each node that was asked responds once`() {
