@@ -66,9 +66,9 @@ extension DataPlane {
     /// Whether client writes are paused for a membership decision.
     public var areWritesHeld: Bool { coordination.areWritesHeld }
 
-    /// The state of maintenance. Too expensive for every pass.
-    public var healing: HealingStatus {
-        HealingStatus(
+    /// Too expensive for every pass.
+    public var maintenanceStatus: MaintenanceStatus {
+        MaintenanceStatus(
             maintenance: maintenance, inFlight: coordination, store: store, context: context)
     }
 

@@ -66,6 +66,15 @@ struct Forest: Sendable {
         return shared.indices.first { shared[$0].share == share }.flatMap { shared[$0][partition] }
     }
 
+    /// Whether the partition has keys that are not the share's; nil as long as that is not known.
+    func hasKeys(in partition: PartitionID, outside share: KeyShare?) -> Bool? {
+        guard let share else { return false }
+        guard let index = shared.indices.first(where: { shared[$0].share == share }),
+            let all = whole[partition]?.total.count, let own = shared[index][partition]?.total.count
+        else { return nil }
+        return all != own
+    }
+
     /// See `Trees.estimate`.
     func estimate(of partition: PartitionID, _ share: KeyShare?) -> SumTree {
         (shared.first { $0.share == share } ?? whole).estimate(of: partition)
