@@ -21,7 +21,7 @@ struct Scans {
     /// A client asks a node for the page of `scan` that begins with its first position. Nobody
     /// answers if the node ends.
     func scan(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, at index: Int,
+        _ scan: PageScan, _ wanted: ConsistencyOverride, at index: Int,
         done: @escaping (ScanAnswer) -> Void
     ) {
         let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: Self.loop)
@@ -29,7 +29,7 @@ struct Scans {
     }
 
     private func begin(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, _ place: Cluster.LoopID,
+        _ scan: PageScan, _ wanted: ConsistencyOverride, _ place: Cluster.LoopID,
         retry: ScanRetry? = nil, done: @escaping (ScanAnswer) -> Void
     ) {
         guard let process = cluster[place.node].process else { return }
@@ -59,7 +59,7 @@ struct Scans {
     }
 
     /// Reads a page of a node's own records, on a worker.
-    func scanHeld(_ scan: KeyScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
+    func scanHeld(_ scan: PageScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
         guard let topology = cluster[place.node].process?.shards[place.shard].topology,
             let part = scan.part(heldBy: cluster[place.node].number, in: topology)
         else { return done(.notHeld) }
@@ -196,7 +196,7 @@ struct Scans {
                 .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
         }
         guard arguments != CountRound.question else { return answer(countLed(by: index).reply) }
-        guard let scan = try? KeyScan.asked(by: arguments)
+        guard let scan = try? PageScan.asked(by: arguments)
         else { return cluster.violations.append("a node asked another for what no node asks") }
         scanHeld(scan, place) { answer($0.reply) }
     }

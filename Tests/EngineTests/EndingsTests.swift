@@ -50,7 +50,7 @@ import Testing
         var before = replica.effectCount
         var passes = 0
         while replica.plane.inFlightCount > 0, passes <= 3 * count / Self.passMax {
-            #expect(replica.plane.nextWakeNs <= replica.nowNs + Endings.pauseNs)
+            #expect(replica.plane.nextWakeNs <= replica.nowNs + Backlog.pauseNs)
             replica.standStill(ms: 1)
             before = replica.effectCount
             replica.apply(.ticked)
@@ -66,7 +66,7 @@ import Testing
         var before = replica.effectCount
         try replica.adopt(.flush(stamp: 1 << 40))
         var passes = 0
-        while replica.plane.coordination.intake.heavy.count > 0 {
+        while replica.plane.coordination.queues.count(in: .nextPass) > 0 {
             // Each reads its record, since memory is empty.
             #expect(replica.effectCount - before <= 2 * Self.passMax)
             before = replica.effectCount

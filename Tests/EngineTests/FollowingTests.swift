@@ -34,7 +34,7 @@ import Testing
         replica.commit()
         #expect(replica.checks.isEmpty)
         #expect(replica.repliesByClient[2] == nil)
-        for id in replica.plane.coordination.intake.coordinator.writes.flights.ids {
+        for id in replica.plane.coordination.writes.rounds.ids {
             replica.answer(.wrote(id: id, isDurable: true), from: 2)
         }
         let expected = (0..<100 as Range<UInt8>).flatMap { [Reply.ok, .bulk([$0])] }

@@ -47,7 +47,7 @@ import Testing
         let connection = try #require(cluster.connect(to: 3, loop: 0))
         let shard = try #require(cluster[3].process?.shards.first)
         _ = send(["SET k v"], on: connection, cluster)
-        shard.plane.coordination.intake.noteOtherCoordinators()
+        shard.plane.coordination.forwarding.forgetRefusals()
         _ = send(Array(repeating: "GET k", count: 10), on: connection, cluster)
         #expect(shard.plane.inFlightCount == 4)
     }
@@ -212,7 +212,7 @@ import Testing
                         operation: operation,
                         consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))))
         }
-        let ids = replica.plane.coordination.intake.forwards.flights.ids
+        let ids = replica.plane.coordination.forwarding.requests.ids
         try #require(ids.count == operations.count)
         let node = try #require(last(ids[0], replica))
         for id in ids.suffix(2) {
@@ -223,27 +223,22 @@ import Testing
         let other = try #require(last(ids[0], replica))
         #expect(other != node)
         replica.answer(.forwarded(id: ids[0], reply: Array("_\r\n".utf8)), from: other.rawValue)
-        let left = try #require(ids.dropFirst().first { request($0, replica) != nil })
-        let name = ForwardLanes.Name(try #require(request(left, replica)))
-        let sent = try #require(replica.plane.coordination.intake.forwards.lanes[name]).sent
-        #expect(
-            sent.map { request($0, replica)?.operation }
-                == operations.dropFirst().map { $0 })
-    }
-
-    private func request(_ id: UInt64, _ replica: borrowing Replica) -> Request? {
-        replica.plane.coordination.intake.forwards.flights.look(id) { $0?.arrival.request }
+        let (queues, forwarding) =
+            (replica.plane.coordination.queues, replica.plane.coordination.forwarding)
+        let lane = try #require(queues.allLanes.first)
+        let sent = queues.commands(in: lane).filter { forwarding.isInFlight(queues[$0].forward) }
+        #expect(sent.map { queues[$0].command.request.operation } == Array(operations.dropFirst()))
     }
 
     /// Whom it was sent to last.
     private func last(_ id: UInt64, _ replica: borrowing Replica) -> NodeNumber? {
-        replica.plane.coordination.intake.forwards.flights.look(id) { $0?.last?.node }
+        replica.plane.coordination.forwarding.requests.look(id) { $0?.last?.node }
     }
 
     // MARK: The parts
 
     @Test func `numbers are taken once`() {
-        var taken = ForwardsTaken()
+        var taken = ReceivedForwards()
         let (one, other) = (LinkID(rawValue: 1), LinkID(rawValue: 2))
         let isNew: [Bool] = [5, 5, 3, 3, 6, 80, 5, 17, 17, 16, 200].map {
             taken.insert($0, one, nowNs: 1)

@@ -49,7 +49,7 @@ import Testing
         replica.request("k", r: 1, timeoutMs: 1000)
         #expect(replica.loads.isEmpty)
         #expect(
-            replica.replies == [] && replica.plane.coordination.intake.forwards.flights.count == 1)
+            replica.replies == [] && replica.plane.coordination.forwarding.requests.count == 1)
     }
 
     @Test func `a read in flight does not count a replica that has become unverified`() throws {
@@ -61,7 +61,7 @@ import Testing
         replica.agree(2)
         replica.agree(3)
         #expect(
-            replica.replies == [] && replica.plane.coordination.intake.forwards.flights.count == 1)
+            replica.replies == [] && replica.plane.coordination.forwarding.requests.count == 1)
     }
 
     @Test func `what is written meanwhile is kept, and counts`() throws {

@@ -131,7 +131,8 @@ import Testing
                 let start = ScanCursor(before: key.position).position
                 open += 1
                 Scans(cluster: cluster).scan(
-                    KeyScan(positions: start...key.position, recordsMax: 10), ConsistencyOverride(),
+                    PageScan(positions: start...key.position, recordsMax: 10),
+                    ConsistencyOverride(),
                     at: 1 + index % 2
                 ) {
                     open -= 1

@@ -56,10 +56,10 @@ import Testing
         try flush(&replica)
         replica.apply(.spaceChanged(isLow: true))
         replica.load()
-        #expect(replica.replies == [ClientError.abandoned])
+        #expect(replica.replies == [CoordinationError.abandoned])
         // The next one has written nothing.
         replica.request("k", .set([1]), w: 1, timeoutMs: 1000)
-        #expect(replica.replies.last == ClientError.diskFull)
+        #expect(replica.replies.last == CoordinationError.diskFull)
     }
 
     @Test func `a write is not repeated behind a later one that was acknowledged`() throws {
@@ -67,14 +67,14 @@ import Testing
         replica.openLinks()
         replica.request("k", .set([1]), w: 2, timeoutMs: 1000)
         replica.load()
-        let first = replica.plane.coordination.intake.coordinator.writes.flights.ids
+        let first = replica.plane.coordination.writes.rounds.ids
         replica.request("k", .set([2]), w: 2, timeoutMs: 1000)
         replica.commit()
-        let ids = replica.plane.coordination.intake.coordinator.writes.flights.ids
+        let ids = replica.plane.coordination.writes.rounds.ids
         let second = try #require(ids.first { !first.contains($0) })
         replica.answer(.wrote(id: second, isDurable: true), from: 2)
         try flush(&replica)
-        #expect(replica.replies == [.ok, ClientError.abandoned])
+        #expect(replica.replies == [.ok, CoordinationError.abandoned])
         #expect(replica.loads.isEmpty)
     }
 
@@ -95,7 +95,7 @@ import Testing
         #expect(replica.repliesByClient[2] == [.bulk(Array(1...9))])
         #expect(
             replica.plane.writesInFlightCount
-                - replica.plane.coordination.intake.coordinator.writes.lingeringCount == 0
+                - replica.plane.coordination.writes.lingeringCount == 0
         )
     }
 

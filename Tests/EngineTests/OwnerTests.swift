@@ -17,7 +17,6 @@ import Testing
 @Suite struct OwnerTests {
     private var context: ShardContext
     private var store: ReplicaStore
-    private var shared = CoordinationContext()
     private var jobs = MaintenanceContext()
     private let token = WaiterToken(owner: .coordination, number: 9)
     /// One that this node holds, with `peers`, and one that it does not.
@@ -45,11 +44,19 @@ import Testing
 
     private enum Failure: Error { case unexpected }
 
-    private func arrival(_ operation: MartletCommands.Operation, on key: ObjectKey) -> Arrival {
-        let request = Request(
+    private func request(_ operation: MartletCommands.Operation, on key: ObjectKey) -> Request {
+        Request(
             origin: .client(1), key: key, operation: operation,
             consistency: Consistency(r: 2, w: 2, timeoutMs: 1000))
-        return Arrival(request: request, atNs: context.now.monotonicNs)
+    }
+
+    private mutating func makeCoordination() -> Coordination {
+        var coordination = Coordination(context)
+        for node in context.routing.members {
+            coordination.noteLinkOpened(to: node, &context)
+            coordination.noteClock(of: node, remoteNs: 5, atNs: context.now.monotonicNs)
+        }
+        return coordination
     }
 
     /// What another node has written.
@@ -98,53 +105,43 @@ import Testing
 
     @Test mutating func `the coordinator of writes counts its own copy once it is durable`() throws
     {
-        var writes = WriteCoordinator()
-        let handle = try load()
-        context.batches.noteStore()
-        let write = writes.replicate(
-            record, .ok, arrival(.set([7]), on: key), context.routing.replicas(of: key),
-            PlaceSet(), handle: handle, isOverwrite: false, &shared, &context)
-        #expect(sent.map(\.to) == peers)
-        writes.settle(try #require(write).id, peers[0], isDurable: true, &shared, &context)
+        var coordination = makeCoordination()
+        _ = try load()
+        coordination.admit(request(.set([7]), on: key), &store, &context)
+        try #require(sent.map(\.to) == peers)
+        let id = try #require(sent[0].message.requestID)
+        coordination.noteWritten(id, by: peers[0], isDurable: true, &store, &context)
         context.batches.noteWritten(context.batches.close() ?? 0)
-        writes.settleOwnStores(&shared, &context)
+        coordination.noteStored(&store, &context)
         #expect(replies == [])
         context.batches.noteDurable(1)
-        writes.settleOwnStores(&shared, &context)
+        coordination.noteStored(&store, &context)
         #expect(replies == [.ok])
     }
 
     @Test mutating func `the coordinator of reads asks another where one fails`() throws {
-        var reads = ReadCoordinator()
-        for node in context.routing.members { reads.open(node) }
-        let handle = try load()
-        _ = reads.start(
-            [arrival(.get, on: key)], [], handle: handle, context.routing.replicas(of: key),
-            &shared, &store,
-            &context)
+        var coordination = makeCoordination()
+        _ = try load()
+        coordination.admit(request(.get, on: key), &store, &context)
         try #require(sent.count == 1)
         let id = try #require(sent[0].message.requestID)
-        _ = reads.fail(id, sent[0].to, &shared, &store, &context)
+        coordination.noteRead(id, .failed, from: sent[0].to, &store, &context)
         try #require(sent.map(\.to).sorted() == peers.sorted())
-        let end = reads.settle(id, sent[1].to, &shared, &store, &context) { $0.takesSame(from: $1) }
-        guard case .finished(isHeld: true) = end?.outcome else { throw Failure.unexpected }
-        #expect(reads.requestCount == 0)
+        coordination.noteRead(id, .same, from: sent[1].to, &store, &context)
+        #expect(replies == [.null])
+        #expect(coordination.leftovers == [])
     }
 
     @Test mutating func `the coordinator of forwards passes a replica's answer on`() throws {
-        var forwards = ForwardCoordinator()
-        for node in context.routing.members {
-            forwards.open(node)
-            forwards.noteClock(node, remoteNs: 5, atNs: context.now.monotonicNs)
-        }
-        forwards.forward(arrival(.get, on: foreignKey).request, &shared, &context)
+        var coordination = makeCoordination()
+        coordination.admit(request(.get, on: foreignKey), &store, &context)
         let (node, message) = try #require(sent.first)
         #expect(
             context.routing.primaries(of: context.routing.partition(of: foreignKey)).contains(node))
-        forwards.finish(
-            try #require(message.requestID), node, Array(":5\r\n".utf8), &shared, &context)
+        coordination.finishForward(
+            try #require(message.requestID), Array(":5\r\n".utf8), from: node, &store, &context)
         #expect(replies == [.integer(5)])
-        #expect(forwards.flights.count == 0)
+        #expect(coordination.leftovers == [])
     }
 
     private mutating func keepHint() {

@@ -140,7 +140,7 @@ import Testing
         let topology = try move(cluster, &clients)
         cluster.wait(ms: 1500)
         // Of a write that some replica has already it is told that it may have been made.
-        #expect(clients.failures.allSatisfy { $0 == ClientError.abandoned })
+        #expect(clients.failures.allSatisfy { $0 == CoordinationError.abandoned })
         #expect(clients.failures.count < clients.numbers.count / 4)
         #expect(sum(cluster, \.refusals) > 0)
         let last = cluster.submit("SET \(keys[0]) last", at: 1)
@@ -178,7 +178,7 @@ import Testing
             replica.commit()
             #expect(replica.replies == [])
             let id = try #require(
-                replica.plane.coordination.intake.coordinator.writes.flights.ids.first)
+                replica.plane.coordination.writes.rounds.ids.first)
             let earlier = table.replicas(of: partition).filter { $0 != own }
             let others = replica.topology.members.map(\.number).filter {
                 !table.replicas(of: partition).contains($0)
@@ -187,7 +187,7 @@ import Testing
             for node in earlier {
                 replica.answer(.wrote(id: id, isDurable: true), from: node.rawValue)
             }
-            #expect(replica.replies == [bug == .none ? ClientError.abandoned : .ok])
+            #expect(replica.replies == [bug == .none ? CoordinationError.abandoned : .ok])
         }
     }
 }

@@ -7,15 +7,15 @@ import Testing
 
 /// What several replicas say together of which keys there are.
 @Suite struct ScanRoundTests {
-    private let scan = KeyScan(
+    private let scan = PageScan(
         positions: Position(rawValue: 0)...Position(rawValue: .max), recordsMax: 10)
     /// In the order of their positions.
     private let keys = (0..<6).map { Array("key:\($0)".utf8) }
         .sorted { Position(of: $0) < Position(of: $1) }
     private let nodes = (1...3).map { NodeNumber(rawValue: UInt16($0)) }
 
-    private func page(_ keys: [[UInt8]], endsBefore next: [UInt8]? = nil) -> KeyScan.Page {
-        var page = KeyScan.Page()
+    private func page(_ keys: [[UInt8]], endsBefore next: [UInt8]? = nil) -> PageScan.Page {
+        var page = PageScan.Page()
         page.keys = keys
         page.next = next.map { ScanCursor(before: Position(of: $0)) }
         return page

@@ -21,7 +21,7 @@ import Testing
 
     /// The names at whose positions the first page would read.
     private func read(_ cluster: Cluster, recordsMax: Int = 100) -> [String] {
-        let scan = KeyScan(positions: Self.ring, recordsMax: recordsMax)
+        let scan = PageScan(positions: Self.ring, recordsMax: recordsMax)
         let parts = cluster[1].process?.shards.map { $0.plane.skips(of: scan) } ?? []
         let ranges = ScanSkips(joining: parts).remainder(of: Self.ring)
         return Self.names.filter { name in
@@ -70,7 +70,7 @@ import Testing
         var (shown, start) = ([String](), Optional(Self.ring.lowerBound))
         for _ in 0..<200 {
             guard let from = start.take() else { break }
-            let scan = KeyScan(positions: from...Self.ring.upperBound, recordsMax: count)
+            let scan = PageScan(positions: from...Self.ring.upperBound, recordsMax: count)
             cluster.scans.scanHeld(scan, place) { answer in
                 guard case .page(let page) = answer else { return }
                 #expect(page.keys.count <= count)

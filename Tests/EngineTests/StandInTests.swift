@@ -125,7 +125,7 @@ import Testing
         replica.commit()
         replica.closeLinks()
         replica.request(one, .get, timeoutMs: 1000)
-        #expect(replica.replies.last == ClientError.unknownKey)
+        #expect(replica.replies.last == CoordinationError.unknownKey)
     }
 
     @Test func `a new primary goes on under none of the actors that it has stood in with`() throws {

@@ -10,19 +10,19 @@ import Testing
 @Suite struct TransactionTests {
     private func transaction(
         _ commands: [String], watches: [SlotTransaction.Watch] = [], busy: [String] = []
-    ) -> Transaction {
+    ) -> TransactionRun {
         let commands = commands.map { command in
             SlotTransaction.Command(
                 words: command.split(separator: " ").map { Array($0.utf8) }, quorums: Quorums())
         }
-        var transaction = Transaction(SlotTransaction(watches: watches, commands: commands))
+        var transaction = TransactionRun(SlotTransaction(watches: watches, commands: commands))
         guard case .look = transaction.advance() else { return transaction }
         transaction.noteBusy(busy.map { Array($0.utf8) })
         return transaction
     }
 
     /// The names of the operations that are begun now, or what the client is answered.
-    private func advance(_ transaction: inout Transaction) -> String {
+    private func advance(_ transaction: inout TransactionRun) -> String {
         switch transaction.advance() {
         case .begin(let parts):
             parts.map { part in
@@ -167,6 +167,6 @@ import Testing
     }
 }
 
-extension Transaction.Step {
+extension TransactionRun.Step {
     fileprivate var reply: Reply? { if case .finished(let reply) = self { reply } else { nil } }
 }

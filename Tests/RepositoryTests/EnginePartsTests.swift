@@ -12,8 +12,7 @@ import Testing
     ]
     /// Folders whose hooks do not have the standard form yet.
     private static let freeFormHooks = [
-        "Sources/Engine/Coordination/",
-        "Sources/Engine/Maintenance/",
+        "Sources/Engine/Maintenance/"
     ]
 
     private struct Part {

@@ -13,7 +13,7 @@ import Testing
 
 /// Which keys a node shows of what lies on its disk.
 @Suite struct KeyScanTests {
-    private let scan = KeyScan(
+    private let scan = PageScan(
         positions: Position(rawValue: 0)...Position(rawValue: .max), recordsMax: 100)
     private let flushed = Timestamp(wallMs: 2000)
 
@@ -78,7 +78,7 @@ import Testing
         defer { storage.close() }
         func read(from cursor: UInt64) throws -> ScanAnswer {
             let start = try #require(ScanCursor(rawValue: cursor)).position
-            return try KeyScan(positions: start...Position(rawValue: .max), recordsMax: count)
+            return try PageScan(positions: start...Position(rawValue: .max), recordsMax: count)
                 .readPage(storage, flushed: flushed, nowMs: 5000) { _ in }
         }
         guard case .error(let text) = try read(from: 0).reply else {

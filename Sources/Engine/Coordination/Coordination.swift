@@ -4,152 +4,187 @@ internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
-/// Everything that is done for clients: admitting commands, quorum reads and writes, forwarding,
-/// transactions, and the replica's side of other coordinators' quorums.
+/// Runs clients' commands, and serves the replica's side of other coordinators' quorums.
 ///
-/// `DataPlane` calls only this type. Confined to its shard.
+/// A command waits only in its `KeyQueue`. Quorum reads, forwarding and transactions are ways to
+/// run the head of a queue: they hold IDs, and wake the queue when they end. Start reading at
+/// `admit` in `Coordination+Advance.swift`.
+///
+/// The properties are state machines that know nothing of each other. Each folder has an extension
+/// of this type that drives its machine. Methods are `mutating` or inlined even if they only read,
+/// since a call would otherwise copy this large value. Confined to its shard.
 struct Coordination: Sendable {
-    var intake: Intake
-    var shared = CoordinationContext()
-    var hintRequests = FlightTable<HintRequest>()
-    /// While the waiters of one load resume: whether one has run, and those that wait for another pass.
-    var turn: (hasServed: Bool, rest: [Arrival]) = (false, [])
-
-    init(_ context: ShardContext) {
-        intake = Intake(context.settings, isConfirming: context.confirmation.isRequired)
+    /// Work that is left until the current step is over.
+    enum Notice: Sendable {
+        case wake(Line)
+        case overwriteEnded(ObjectKey)
+        /// - Parameter write: the write that counts the hint towards its quorum, if any.
+        case keepHint(
+            ObjectKey, record: [UInt8], target: NodeNumber,
+            write: (id: UInt64, wantsDurability: Bool)?)
+        case ownHintStored(write: UInt64, isDurable: Bool)
+        case ownHintRefused(write: UInt64)
+        case loadHints(ObjectKey, load: UInt64)
+        case hintsLoaded(load: UInt64, isRefused: Bool)
     }
 
-    // MARK: Commands
+    var queues = KeyQueues()
+    var lastSequence: UInt64 = 0
+    var storeWaiters = StoreWaiters()
+    var reads = ReadRounds()
+    var writes = WriteRounds()
+    var lastWrites = LastWrites()
+    var forwarding = Forwarding()
+    var transactions = Transactions()
+    var pinnedSlots = PinnedSlots()
+    var hintRequests = FlightTable<HintRequest>()
+    var backlog = Backlog()
+    var notices = Outbox<Notice>()
 
-    @inline(__always)
-    mutating func admit(
-        _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) { intake.admit(request, &shared, &store, &context) }
+    /// The bounds on commands without a reply, and on the size of their values.
+    let limits: (count: Int, bytes: Int, smallSize: Int)
+    var admission = Admission()
+    var gate: EpochGate
+    var heavyWork = HeavyWork()
+    /// The reply to every command while this node must not serve.
+    private(set) var suspension: Reply?
+    private(set) var clockJudgement: ClockJudgement
+    private(set) var areWritesHeld = false
+    private(set) var isLeaving = false
+
+    /// The commands of the rounds that a topology change has undone, until `restart`.
+    var undone: [PendingCommand] = []
+    /// Commands that run again because a flush dropped their writes. Looked up and never iterated.
+    var repeated: Set<Request.Origin> = []
+    /// See `Line.ownWrite`. Looked up and never iterated.
+    var ownWrites: Set<ConnectionKey> = []
+
+    init(_ context: ShardContext) {
+        let settings = context.settings
+        limits = (settings.inFlightMax, settings.writeBytesMax, settings.heavyWork.sizeMin)
+        gate = EpochGate(isNeeded: context.confirmation.isRequired)
+        clockJudgement = settings.waitsForClock ? .unknown : .sound
+    }
+
+    // MARK: Conditions
+
+    mutating func holdWrites(_ areHeld: Bool, _ context: inout ShardContext) {
+        areWritesHeld = areHeld
+        if !areHeld { notices.post(.wake(.heldWrites), &context) }
+    }
+
+    /// See `ShardEvent.diskJudged`.
+    mutating func noteDisk(storingMax bytes: Int, _ context: inout ShardContext) {
+        if context.work.noteDisk(storingMax: bytes), queues.first(in: .disk) != nil {
+            heavyWork.noteDiskCaughtUp(nowNs: context.now.monotonicNs)
+        }
+    }
+
+    mutating func judgeClock(_ judgement: ClockJudgement, _ context: inout ShardContext) {
+        clockJudgement = judgement
+        context.clock.isSound = judgement == .sound
+    }
+
+    mutating func noteLeaving() { isLeaving = true }
+
+    mutating func suspend(_ reason: String) { suspension = .error("CLUSTERDOWN", .notDone, reason) }
+
+    /// The topology or `TopologyConfirmation` has changed, which may open the epoch gate.
+    mutating func reviewConfirmation(_ context: inout ShardContext) {
+        gate.review(&context)
+        wakeIfGateIsOpen(&context)
+    }
+
+    private mutating func wakeIfGateIsOpen(_ context: inout ShardContext) {
+        if queues.first(in: .epochGate) != nil, gate.isOpen(&context) {
+            notices.post(.wake(.epochGate), &context)
+        }
+    }
+
+    // MARK: Peers
+
+    mutating func noteLinkOpened(to node: NodeNumber, _ context: inout ShardContext) {
+        reads.latencies.add(node)
+        forwarding.latencies.add(node)
+        forwarding.clocks.forget(node)
+        gate.noteLinkOpened(to: node, &context)
+    }
+
+    mutating func noteLinkClosed(to node: NodeNumber) { forwarding.clocks.forget(node) }
+
+    mutating func noteClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
+        forwarding.clocks.note(node, remoteNs: remoteNs, atNs: atNs)
+    }
 
     /// A peer responds to a request that was sent for a command.
     @inline(__always)
     mutating func noteResponse(
         _ message: PeerMessage, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
-    ) { intake.noteAnswer(message, from: node, &shared, &store, &context) }
-
-    /// More batches are written, or durable.
-    mutating func noteStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        intake.coordinator.settleOwnStores(&shared, &store, &context)
+    ) {
+        switch message {
+        case .same(let id): noteRead(id, .same, from: node, &store, &context)
+        case .differs(let id, let record): mergeCopy(record, of: id, from: node, &store, &context)
+        case .wrote(let id, _) where FlightKind(of: id) == .read:
+            noteRead(id, .repaired, from: node, &store, &context)
+        case .wrote(let id, let isDurable):
+            noteWritten(id, by: node, isDurable: isDurable, &store, &context)
+        case .wroteBeside(let id, let isDurable, let wasKnown, let record):
+            noteReport(
+                record, wasKnown: wasKnown, of: id, by: node, isDurable: isDurable, &store, &context
+            )
+        case .forwarded(let id, let reply): finishForward(id, reply, from: node, &store, &context)
+        case .epochTold(let id, let epoch):
+            gate.noteResponse(to: id, epoch: epoch, from: node, in: &context.confirmation)
+            reviewConfirmation(&context)
+        case .refused(let id, let refusal):
+            if injected(.countsRefusals) {
+                noteWritten(id, by: node, isDurable: true, &store, &context)
+            }
+            context.noteRefusal(refusal, by: node)
+            noteFailure(of: id, at: node, refusal, &store, &context)
+        // Requests, and responses to Maintenance.
+        case .handedOver, .hintsKept, .treeTold, .write, .check, .forward, .hint, .handoff,
+            .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
+            break
+        }
     }
 
-    // MARK: Conditions
-
-    mutating func holdWrites(_ areHeld: Bool, _ context: inout ShardContext) {
-        intake.holdWrites(areHeld, &shared, &context)
+    /// - Parameter refusal: nil if it is unknown whether the node has carried out the request.
+    mutating func noteFailure(
+        of id: UInt64, at node: NodeNumber, _ refusal: PeerMessage.Refusal?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch FlightKind(of: id) {
+        case .read: noteRead(id, .failed, from: node, &store, &context)
+        case .write: failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
+        case .forward: failForward(id, at: node, refusal, &store, &context)
+        case .handoff, nil: break
+        }
     }
 
-    mutating func noteDisk(storingMax bytes: Int, _ context: inout ShardContext) {
-        intake.noteDisk(storingMax: bytes, &context)
+    // MARK: Time and deferred work
+
+    mutating func notePass(ns: UInt64, now: Now) {
+        transactions.beginPass()
+        admission.notePass(ns: ns, nowNs: now.monotonicNs)
     }
 
-    mutating func judgeClock(_ judgement: ClockJudgement, _ context: inout ShardContext) {
-        intake.judge(judgement, &context)
-    }
-
-    mutating func noteLeaving() { intake.isLeaving = true }
-
-    /// The topology or `TopologyConfirmation` has changed: commands that wait for it may go on.
-    mutating func reviewConfirmation(_ context: inout ShardContext) {
-        intake.settleStanding(&shared, &context)
-    }
-
-    // MARK: Peers
-
-    mutating func noteLinkOpened(to node: NodeNumber, _ context: inout ShardContext) {
-        intake.open(node, &context)
-    }
-
-    mutating func noteLinkClosed(to node: NodeNumber) { intake.close(node) }
-
-    mutating func noteLost(
-        _ node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) { intake.giveUp(on: node, &shared, &store, &context) }
-
-    mutating func noteClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
-        intake.noteClock(node, remoteNs: remoteNs, atNs: atNs)
-    }
-
-    // MARK: Time
-
-    mutating func notePass(ns: UInt64, now: Now) { intake.notePass(ns: ns, now: now) }
-
-    /// Times out what waits for admission or for the disk.
     mutating func tick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        intake.tick(&shared, &context)
-        for item in shared.parked.takeLate(context.now, &store) { giveUp(item, &context) }
+        gate.tick(&context)
+        wakeIfGateIsOpen(&context)
+        reviewOwnWrites(&store, &context)
+        for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
+            timeOut(waiter, &context)
+        }
     }
-
-    /// Hedges and times out requests in flight.
-    mutating func tickRequests(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        intake.endDue(&shared, &store, &context)
-    }
-
-    mutating func resumeHeavyWork(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        intake.goOnWithHeavyWork(&shared, &store, &context)
-    }
-
-    // MARK: Topology changes
-
-    mutating func followMove(
-        _ change: Routing.Change, former: Routing, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) { intake.followMove(change, former: former, &shared, &store, &context) }
-
-    /// The first step of an interruption: stops the transactions that the change concerns.
-    mutating func beginInterrupt(_ change: Routing.Change) { intake.abandon(change) }
-
-    /// Ends the quorum rounds that it concerns, and returns the commands that have done nothing.
-    mutating func interruptRounds(
-        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> [Arrival] {
-        if injected(.keepsOldReplicas), !change.isFlush { return [] }
-        return intake.interrupt(change, &shared, &store, &context)
-    }
-
-    /// The last step. Returns the postponed commands that the change concerns.
-    mutating func finishInterrupt(
-        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> [Arrival] {
-        let postponed = intake.takeHeavy(change)
-        intake.finishInterrupting(&shared, &store, &context)
-        return postponed
-    }
-
-    mutating func restart(
-        _ interrupted: [Arrival], _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) { intake.resume(interrupted, &shared, &store, &context) }
-
-    /// From now on commands are refused with this reason.
-    mutating func suspend(_ reason: String) {
-        intake.suspend(.error("CLUSTERDOWN", .notDone, reason))
-    }
-
-    mutating func refuseSuspended(_ interrupted: [Arrival], _ context: inout ShardContext) {
-        guard let reply = intake.suspension else { fatalError("the shard is not suspended") }
-        for arrival in interrupted { shared.refuse(arrival.request, reply, .epoch, &context) }
-    }
-
-    // MARK: Deferred work
-
-    /// Takes the next step of a transaction; false if none is due.
-    mutating func advanceTransactions(_ store: inout ReplicaStore, _ context: inout ShardContext)
-        -> Bool
-    { intake.goOnWithTransactions(&shared, &store, &context) }
 
     mutating func deliverNotice(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        switch shared.notices.take(&context) {
-        case .begin(let request): intake.begin(request, &shared, &store, &context)
-        case .admit(let request): intake.admit(request, &shared, &store, &context)
-        case .putBack(let arrivals): intake.putBack(arrivals, &context)
-        case .partAnswered(let slot, let number, let reply, let hold):
-            intake.notePart(slot, number, reply, after: hold)
+        switch notices.take(&context) {
+        case .wake(let line): wake(line, &store, &context)
+        case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
         case .keepHint(let key, let record, let target, let write):
             let receipt = write.map {
                 HintTask.Receipt(
@@ -158,50 +193,66 @@ struct Coordination: Sendable {
             }
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
         case .ownHintStored(let id, let isDurable):
-            intake.coordinator.noteWritten(
-                id, by: context.routing.node, isDurable: isDurable, &shared, &store, &context)
-        case .ownHintRefused(let id):
-            intake.coordinator.failWrite(id, context.routing.node, &shared, &store, &context)
+            noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
+        case .ownHintRefused(let id): failWrite(id, at: context.routing.node, &store, &context)
         case .loadHints(let key, let load):
-            store.hints.carryOut(.read(token(for: .fallback(key, load: load))), key, &context)
-        case .hintsLoaded(let load, let key): resumeAsFallback(load, key, &store, &context)
-        case .hintsRefused(let load):
-            for waiter in store.loads.take(load)?.waiters ?? [] {
-                context.counters.overloads += 1
-                fail(waiter.token, .refused, &context)
-            }
+            store.hints.carryOut(.read(token(for: .fallback(load: load))), key, &context)
+        case .hintsLoaded(let load, let isRefused):
+            finishHintLoad(load, isRefused: isRefused, &store, &context)
         case nil: fatalError("no notice is pending")
         }
     }
 }
 
-/// What `DataPlane` reads. Inlined, since a call would copy this large value.
+/// What `DataPlane` reads.
 extension Coordination {
-    @inline(__always) var nextNoticeSequence: UInt64 { shared.notices.nextSequence }
-    @inline(__always) var isTransactionDue: Bool { intake.transactions.isDue }
-    @inline(__always) var wakeNs: UInt64 { intake.wakeNs }
-    @inline(__always) var heavyWorkWakeNs: UInt64 { intake.heavy.wakeNs }
-    @inline(__always) var inFlightCount: Int { intake.waitingCount }
-    @inline(__always) var isBusy: Bool { intake.waitingCount > 0 || !intake.transactions.isEmpty }
-    @inline(__always) var writesCount: Int { intake.writesCount }
-    @inline(__always) var writeBytes: Int { intake.coordinator.writes.bytes }
-    @inline(__always) var confirmedUntilNs: UInt64 { intake.standing.sureUntilNs }
-    @inline(__always) var latestBeginNs: UInt64 { intake.latestBeginNs }
-    @inline(__always) var clockJudgement: ClockJudgement { intake.clockJudgement }
-    @inline(__always) var areWritesHeld: Bool { intake.areWritesHeld }
+    @inline(__always) var nextNoticeSequence: UInt64 { notices.nextSequence }
+    @inline(__always) var isTransactionDue: Bool { transactions.isDue }
+    @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
+    @inline(__always) var isBusy: Bool { commandCount > 0 || !transactions.isEmpty }
+    @inline(__always) var writesCount: Int { writes.rounds.count + queues.clearedWritesCount }
+    @inline(__always) var writeBytes: Int { writes.bytes }
+    @inline(__always) var confirmedUntilNs: UInt64 { gate.openUntilNs }
+    @inline(__always) var latestBeginNs: UInt64 { forwarding.latestBeginNs }
 
-    var admission: Admission {
-        @inline(__always) get { intake.admission }
-        @inline(__always) _modify { yield &intake.admission }
+    /// The store counts the command that has started a load, as parked.
+    @inline(__always) var inFlightCount: Int { commandCount - queues.loadingCount }
+
+    /// When a tick is needed before the regular one; .max for never.
+    @inline(__always)
+    var wakeNs: UInt64 {
+        transactions.hasMore
+            ? 0 : min(reads.wakeNs, forwarding.wakeNs, heavyWork.wakeNs, backlog.wakeNs)
+    }
+
+    /// The parts that still hold something. Empty once every command has been answered.
+    var leftovers: [String] {
+        [
+            ("key queues", queues.isEmpty), ("reads", !reads.isAwaited),
+            ("writes", writes.commandCount == 0 && (writes.rounds.count > 0 || writes.bytes == 0)),
+            ("store waiters", storeWaiters.commandCount == 0),
+            ("forwarded commands", forwarding.requests.count == 0),
+            ("transactions", transactions.isEmpty && pinnedSlots.isEmpty),
+            ("repeated commands", undone.isEmpty && repeated.isEmpty),
+        ].filter { !$0.1 }.map(\.0)
     }
 }
 
 extension Coordination: InFlightRequests {
-    var oldestEpoch: UInt64 { shared.parked.coveringCount > 0 ? 0 : intake.coordinator.oldestEpoch }
+    var oldestEpoch: UInt64 {
+        guard storeWaiters.commandCount == 0 else { return 0 }
+        return min(
+            reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
+            writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch)
+    }
 
-    var replicaSets: [ReplicaSet] { intake.coordinator.replicaSets }
+    var replicaSets: [ReplicaSet] {
+        reads.rounds.ids.compactMap { reads.rounds[$0] }.filter { !$0.isDetached }.map(\.replicas)
+            + writes.rounds.ids.compactMap { writes.rounds[$0]?.replicas }
+    }
 
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
-        intake.coordinator.writes.isWriting(in: positions, startedNs: startedNs)
+        writes.rounds.least { $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max }
+            <= min(startedNs, .max - 1)
     }
 }

@@ -7,7 +7,7 @@ internal import MartletPlacement
 internal import MartletRESP
 public import MartletRecords
 
-/// A client's command on one key, as a session hands it over.
+/// A client's command on one key, as a session submits it.
 public struct Request: Sendable {
     /// Whom to answer. Client numbers are the server's and come back in `reply`.
     public enum Origin: Sendable, Hashable {
@@ -16,16 +16,21 @@ public struct Request: Sendable {
         /// A part of the transaction that this shard runs on keys of the slot.
         case transaction(slot: UInt16, number: UInt32)
 
-        public typealias Source = RequestSource
-
+        var source: RequestSource {
+            switch self {
+            case .client(let number): .client(number >> 32)
+            case .peer(let link, _): .peer(link)
+            case .transaction(let slot, _): .transaction(slot: slot)
+            }
+        }
     }
 
     public var origin: Origin
     public var key: ObjectKey
     public var operation: Operation
     public var consistency: Consistency
-    /// By this node's monotonic clock: not to be begun from then on, if it writes. Whoever handed
-    /// it over has given it up.
+    /// A write must not start from this time on, by this node's monotonic clock: the node that
+    /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max
 
     public init(origin: Origin, key: ObjectKey, operation: Operation, consistency: Consistency) {

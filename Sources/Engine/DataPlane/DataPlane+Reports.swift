@@ -37,15 +37,12 @@ extension DataPlane {
             case (.maintenance, .loaded(let handle)):
                 maintenance.resume(waiter.token, handle, &store, &context)
             case (.coordination, .failed(let failure)):
-                coordination.fail(waiter.token, failure, &context)
+                coordination.fail(waiter.token, failure, &store, &context)
             case (.maintenance, .failed(let failure)):
                 maintenance.fail(waiter.token, failure, &context)
             }
         }
-        if case .loaded(let handle) = report.outcome {
-            coordination.finishResuming(&context)
-            store.unpin(handle)
-        }
+        if case .loaded(let handle) = report.outcome { store.unpin(handle) }
     }
 
     /// More batches are written, or durable.
@@ -82,8 +79,8 @@ extension DataPlane {
                 } else if maintenance.nextNoticeSequence < .max,
                     let unverified = maintenance.deliverNotice(&store, &context)
                 {
-                    coordination.restart(
-                        interrupt(context.routing.change(of: unverified)), &store, &context)
+                    interrupt(context.routing.change(of: unverified))
+                    coordination.restart(&store, &context)
                 }
             }
         } while coordination.advanceTransactions(&store, &context) || context.notices.pending > 0

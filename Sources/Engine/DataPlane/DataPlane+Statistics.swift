@@ -76,7 +76,7 @@ extension DataPlane {
     }
 
     /// What a page of `scan` need not read of this shard's partitions.
-    public func skips(of scan: KeyScan) -> ScanSkips {
+    public func skips(of scan: PageScan) -> ScanSkips {
         ScanSkips(scan, store.trees.whole, store.vnodes, context)
     }
 
@@ -100,6 +100,11 @@ extension DataPlane {
 
     /// When `ticked` may take long, since commands on large values wait for it; .max for never.
     public mutating func readHeavyWorkNs() -> UInt64 { coordination.heavyWorkWakeNs }
+
+    /// For the simulator: what still holds something although every command has been answered.
+    package var leftovers: [String] {
+        coordination.leftovers + (store.cache.hasPins ? ["pinned cache entries"] : [])
+    }
 
     /// For the simulator: the object of a key if it is in memory. Counts as a use.
     package mutating func cached(_ key: ObjectKey) -> Object? {

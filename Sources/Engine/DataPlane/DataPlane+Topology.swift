@@ -24,10 +24,10 @@ extension DataPlane {
         let change = context.routing.adopt(topology)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if !change.isEmpty {
-            let interrupted = interrupt(change)
+            interrupt(change)
             store.follow(change, &context)
             deliverReports()
-            coordination.restart(interrupted, &store, &context)
+            coordination.restart(&store, &context)
         }
         maintenance.follow(change, isSplit: split != nil, &store, &context)
         for one in early.take() {
@@ -43,31 +43,25 @@ extension DataPlane {
     mutating func suspend(_ reason: String) {
         context.confirmation.isSuspended = true
         coordination.suspend(reason)
-        coordination.refuseSuspended(interrupt(context.routing.wholeChange), &context)
+        interrupt(context.routing.wholeChange)
+        coordination.restart(&store, &context)
     }
 
-    /// Ends what the change concerns, and returns the commands that have done nothing, in each
-    /// connection's order. Forwarded commands go on: only their coordinators know their outcome.
-    mutating func interrupt(_ change: Routing.Change) -> [Arrival] {
+    /// Ends what the change concerns. `Coordination.restart` must follow.
+    mutating func interrupt(_ change: Routing.Change) {
         store.dots.endFallbackWrites()
         maintenance.interrupt(change, &context)
-        coordination.beginInterrupt(change)
-        var interrupted = cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
-        interrupted += coordination.interruptRounds(change, &store, &context)
-        let waiters = store.loads.cancel(at: change.concerns) { _ in true }
-        interrupted += cancel(waiters, isFlush: change.isFlush)
-        return interrupted + coordination.finishInterrupt(change, &store, &context)
+        coordination.interrupt(change, &store, &context)
+        cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
+        cancel(store.loads.cancel(at: change.concerns) { _ in true }, isFlush: change.isFlush)
     }
 
-    private mutating func cancel(_ waiters: [LoadWaiter], isFlush: Bool) -> [Arrival] {
-        var commands: [Arrival] = []
+    private mutating func cancel(_ waiters: [LoadWaiter], isFlush: Bool) {
         for waiter in waiters {
             switch waiter.token.owner {
-            case .coordination:
-                commands += coordination.cancel(waiter.token, isFlush: isFlush, &context)
+            case .coordination: coordination.cancel(waiter.token, isFlush: isFlush, &context)
             case .maintenance: maintenance.fail(waiter.token, nil, &context)
             }
         }
-        return commands
     }
 }

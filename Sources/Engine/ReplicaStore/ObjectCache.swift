@@ -184,6 +184,9 @@ struct ObjectCache {
         return pinned
     }
 
+    /// Scans all slots.
+    var hasPins: Bool { (0..<slotCount).contains { self[$0].pins > 0 } }
+
     var isSweeping: Bool { sweepNext != nil }
 
     /// These keys have moved away: the next calls of `sweep` evict them.

@@ -20,7 +20,7 @@ extension Shard: KeyHost {
 
     func canReach(_ node: NodeNumber) -> Bool { dataPlane.canReach(node) }
 
-    func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void) {
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {
         let services = services
         // It would show that there is nothing where something is lost.
         guard services.gaps.load(ordering: .relaxed) == 0 else { return done(.unreadable) }
@@ -40,7 +40,7 @@ extension Shard: KeyHost {
     }
 
     private static func readPage(
-        _ scan: KeyScan, flushed: Timestamp, _ services: NodeServices
+        _ scan: PageScan, flushed: Timestamp, _ services: NodeServices
     ) -> ScanAnswer {
         do throws(StorageError) {
             return try scan.readPage(

@@ -21,7 +21,7 @@ protocol KeyHost: AnyObject {
     func canReach(_ node: NodeNumber) -> Bool
 
     /// Reads a page of what this node holds, on a worker. One that is damaged is none.
-    func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void)
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
     /// What this node has counted, on all its loops.
     func countHeld(_ done: @escaping (KeyCount) -> Void)
     /// Has another node carry out a command that reads only; nil where there is no answer in time.

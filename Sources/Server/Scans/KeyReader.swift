@@ -34,7 +34,7 @@ final class KeyReader {
     ///
     /// - Parameter runs: the only positions to read, ascending; nil for all.
     func read(
-        _ scan: KeyScan, within runs: [ClosedRange<Position>]?, _ wanted: ConsistencyOverride,
+        _ scan: PageScan, within runs: [ClosedRange<Position>]?, _ wanted: ConsistencyOverride,
         done: @escaping (ScanAnswer) -> Void
     ) {
         guard let runs else { return readAll(scan, wanted, done: done) }
@@ -43,7 +43,7 @@ final class KeyReader {
 
     /// Up to where the first replica's page ends.
     private func readAll(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, retry: ScanRetry? = nil,
+        _ scan: PageScan, _ wanted: ConsistencyOverride, retry: ScanRetry? = nil,
         done: @escaping (ScanAnswer) -> Void
     ) {
         guard host.isEpochConfirmed else {
@@ -84,12 +84,12 @@ final class KeyReader {
 
     /// - Parameter found: in the runs before.
     private func read(
-        _ scan: KeyScan, within runs: [ClosedRange<Position>], _ wanted: ConsistencyOverride,
+        _ scan: PageScan, within runs: [ClosedRange<Position>], _ wanted: ConsistencyOverride,
         found: [[UInt8]], runsLeft: Int, done: @escaping (ScanAnswer) -> Void
     ) {
         guard let run = runs.first(where: scan.positions.overlaps)?.clamped(to: scan.positions)
         else {
-            var page = KeyScan.Page()
+            var page = PageScan.Page()
             page.keys = found
             return done(.page(page))
         }
@@ -121,7 +121,7 @@ final class KeyReader {
     // MARK: What this node holds
 
     /// Reads a page of this node's own records: up to where its run of partitions ends.
-    func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void) {
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {
         guard let part = scan.part(heldBy: host.number, in: host.topology) else {
             return done(.notHeld)
         }
@@ -234,13 +234,13 @@ final class KeyReader {
     }
 
     private func answerScan(_ arguments: [[UInt8]], _ answer: @escaping (Reply) -> Void) {
-        let scan: KeyScan?
+        let scan: PageScan?
         do throws(CommandFailure) {
-            scan = try KeyScan.asked(by: arguments)
+            scan = try PageScan.asked(by: arguments)
         } catch {
             return answer(.error(error.text))
         }
-        guard let scan else { return answer(ScanAnswer.page(KeyScan.Page()).reply) }
+        guard let scan else { return answer(ScanAnswer.page(PageScan.Page()).reply) }
         readHeld(scan) { answer($0.reply) }
     }
 }

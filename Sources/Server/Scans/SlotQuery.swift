@@ -54,8 +54,8 @@ struct SlotQuery {
     ) {
         let wanted = keysMax.map { $0 - found.keys.count } ?? .max
         guard wanted > 0 else { return answer(.array(found.keys)) }
-        let scan = KeyScan(
-            positions: positions, recordsMax: KeyScan.pageRecordsMax, keysMax: wanted)
+        let scan = PageScan(
+            positions: positions, recordsMax: PageScan.pageRecordsMax, keysMax: wanted)
         host.readHeld(scan) { [weak host] scanned in
             switch scanned {
             case .failed(let reply): answer(reply)

@@ -42,6 +42,9 @@ final class BoundChecker: Checker {
     private func checkLeaks(_ scene: Scene) {
         for node in scene.cluster.nodes {
             for shard in node.process?.shards ?? [] {
+                for part in shard.plane.leftovers {
+                    scene.fail(self, "\(node.name) is left with \(part)")
+                }
                 let (running, parked) = (shard.plane.inFlightCount, shard.plane.parkedCount)
                 guard running > 0 || parked > 0 || shard.pass.heldCount > 0 else { continue }
                 let text = "requests \(running), parked \(parked), held \(shard.pass.heldCount)"

@@ -181,7 +181,7 @@ extension Scanner.Walk {
         case .scan, .export:
             var request = ScanRequest(cursor: cursor)
             request.count = count
-            return KeyScan(request).map { .page($0) }
+            return PageScan(request).map { .page($0) }
         case .keys: return .list(matching: Glob(Array("*".utf8)), bytesMax: .max)
         case .any: return .first(from: Position(rawValue: random.next()))
         }

@@ -77,7 +77,7 @@ enum Evaluator {
             evaluation = .write(outcome.reply, .plain(mutation))
         }
         if context.isSpaceLow, case .write(_, let mutation) = evaluation, mutation.addsData {
-            return .reply(ClientError.diskFull)
+            return .reply(CoordinationError.diskFull)
         }
         return evaluation
     }

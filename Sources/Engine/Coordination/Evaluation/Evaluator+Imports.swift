@@ -45,7 +45,7 @@ extension Evaluator {
             if let result = present.replaced(by: incoming, nowMs: nowMs),
                 result.context.actorCount < actorsMax
             {
-                guard !context.isSpaceLow else { return .reply(ClientError.diskFull) }
+                guard !context.isSpaceLow else { return .reply(CoordinationError.diskFull) }
                 return .write(Self.kept, .imported(result))
             }
         }

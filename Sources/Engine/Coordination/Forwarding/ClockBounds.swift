@@ -5,7 +5,7 @@ internal import MartletEssentials
 /// A frame says what its sender's clock showed when it was closed. Added to the time since, that is
 /// less than the clock shows now, by what the frame was under way. So a coordinator can be given a
 /// deadline by its own clock that has passed for certain when this node's has, without anybody's
-/// wall clock: `ForwardCoordinator` says what for.
+/// wall clock: see `Coordination+Forward.swift`.
 ///
 /// It holds for one process on one machine: a connection's end makes it void.
 struct ClockBounds: Sendable {

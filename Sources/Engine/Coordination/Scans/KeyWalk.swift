@@ -10,7 +10,7 @@ public import MartletRESP
 public struct KeyWalk: Sendable {
     public enum Step: Sendable {
         /// Read this page, and go on with it.
-        case read(KeyScan)
+        case read(PageScan)
         case end(Reply)
     }
 
@@ -24,7 +24,7 @@ public struct KeyWalk: Sendable {
 
     private let aim: Aim
     /// The next page to read.
-    private var scan: KeyScan
+    private var scan: PageScan
     /// Positions to look through when those of `scan` have shown nothing.
     private var rest: ClosedRange<Position>?
     private var found: [Reply] = []
@@ -37,22 +37,22 @@ public struct KeyWalk: Sendable {
     /// at four times as many.
     private static let randomKeyRecords = 100
 
-    private init(_ aim: Aim, _ scan: KeyScan, rest: ClosedRange<Position>? = nil) {
+    private init(_ aim: Aim, _ scan: PageScan, rest: ClosedRange<Position>? = nil) {
         self.aim = aim
         self.scan = scan
         self.rest = rest
     }
 
     /// SCAN: one page.
-    public static func page(_ scan: KeyScan) -> KeyWalk { KeyWalk(.page, scan) }
+    public static func page(_ scan: PageScan) -> KeyWalk { KeyWalk(.page, scan) }
 
     /// KEYS: all keys that match, refused past `bytesMax` of them.
     public static func list(matching glob: Glob, bytesMax: Int) -> KeyWalk {
         KeyWalk(
             .list(bytesMax: bytesMax),
-            KeyScan(
+            PageScan(
                 positions: Position(rawValue: 0)...Position(rawValue: .max),
-                match: glob.matchesAll ? nil : glob, recordsMax: KeyScan.pageRecordsMax))
+                match: glob.matchesAll ? nil : glob, recordsMax: PageScan.pageRecordsMax))
     }
 
     /// RANDOMKEY: the first live key from a position on that was drawn at random, or if there is
@@ -61,7 +61,7 @@ public struct KeyWalk: Sendable {
         let start = ScanCursor(before: drawn).position
         return KeyWalk(
             .first,
-            KeyScan(
+            PageScan(
                 positions: start...Position(rawValue: .max), recordsMax: randomKeyRecords,
                 keysMax: 1),
             rest: Position(rawValue: 0)...start)
@@ -85,7 +85,7 @@ public struct KeyWalk: Sendable {
             return goOn(after: page) ?? .end(.array(found))
         case .first:
             if let key = page.keys.first { return .end(.bulk(key)) }
-            scan.recordsMax = min(4 * scan.recordsMax, KeyScan.pageRecordsMax)
+            scan.recordsMax = min(4 * scan.recordsMax, PageScan.pageRecordsMax)
             if let step = goOn(after: page) { return step }
             guard let rest else { return .end(.null) }
             self.rest = nil
@@ -95,7 +95,7 @@ public struct KeyWalk: Sendable {
     }
 
     /// The next page; nil where all positions were seen.
-    private mutating func goOn(after page: KeyScan.Page) -> Step? {
+    private mutating func goOn(after page: PageScan.Page) -> Step? {
         guard let next = page.next?.position, next <= scan.positions.upperBound else { return nil }
         scan.positions = next...scan.positions.upperBound
         return .read(scan)

@@ -7,17 +7,17 @@ internal import MartletRecords
 
 /// Makes a page of a scan from the records that a walk over the disk shows it, in their order.
 public struct PageReader {
-    private let scan: KeyScan
+    private let scan: PageScan
     private let flushed: Timestamp
     private let nowMs: UInt64
-    public private(set) var page = KeyScan.Page()
+    public private(set) var page = PageScan.Page()
     private var last: ScanCursor?
     /// Bytes of records, and so of keys, of one page.
     static let bytesMax = 4 << 20
 
     /// - Parameter flushed: what was written up to this stamp is dropped, though its record may be
     ///   there yet.
-    public init(_ scan: KeyScan, flushed: Timestamp, nowMs: UInt64) {
+    public init(_ scan: PageScan, flushed: Timestamp, nowMs: UInt64) {
         self.scan = scan
         self.flushed = flushed
         self.nowMs = nowMs
@@ -35,7 +35,7 @@ public struct PageReader {
         case .unknown: return true
         }
         let isFull =
-            page.recordCount >= min(scan.recordsMax, KeyScan.pageRecordsMax)
+            page.recordCount >= min(scan.recordsMax, PageScan.pageRecordsMax)
             || page.byteCount >= Self.bytesMax || page.keys.count >= scan.keysMax
         let cursor = ScanCursor(before: key.position)
         if isFull, cursor != last {

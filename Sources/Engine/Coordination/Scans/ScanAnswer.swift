@@ -2,7 +2,7 @@ public import MartletRESP
 
 /// A page of a scan, or the error that stands for it.
 public enum ScanAnswer: Sendable, Equatable {
-    case page(KeyScan.Page)
+    case page(PageScan.Page)
     case failed(Reply)
 
     public static let notHeld = failed(
@@ -40,7 +40,7 @@ public enum ScanAnswer: Sendable, Equatable {
             self = .failed(.error("ERR a peer's answer was malformed"))
             return
         }
-        var page = KeyScan.Page()
+        var page = PageScan.Page()
         page.next = cursor == 0 ? nil : ScanCursor(rawValue: cursor)
         for case .bulk(let key) in items { page.keys.append(key) }
         self = .page(page)

@@ -46,25 +46,25 @@ public struct ScanRound: Sendable {
     /// Keys that are looked at at once: a page may hold thousands.
     static let looksMax = 64
 
-    public let scan: KeyScan
+    public let scan: PageScan
     public let own: NodeNumber
     private let quorums: [ScanQuorum]
     /// What those keep who do not keep all. Looked up and never iterated.
     private var shares: [NodeNumber: KeyShare] = [:]
     private var untried: [NodeNumber]
-    private var pages: [KeyScan.Page] = []
+    private var pages: [PageScan.Page] = []
     /// Who has shown them.
     private var answered: [NodeNumber] = []
     private var underWay: [NodeNumber] = []
     private var failure: Reply?
     /// What all replicas show, once they have told; keys that were looked at join it.
-    private var merged: KeyScan.Page?
+    private var merged: PageScan.Page?
     private var looksUnderWay = 0
     private var isOver = false
 
     /// - Parameter wanted: what the connection asks for.
     public init(
-        _ scan: KeyScan, _ wanted: ConsistencyOverride, _ rules: ConsistencyRules, own: NodeNumber,
+        _ scan: PageScan, _ wanted: ConsistencyOverride, _ rules: ConsistencyRules, own: NodeNumber,
         _ topology: Topology, canReach: (NodeNumber) -> Bool
     ) {
         let holding = topology.holding(
@@ -76,7 +76,7 @@ public struct ScanRound: Sendable {
     }
 
     /// - Parameter nodes: whom to ask, in this order.
-    init(_ scan: KeyScan, _ quorums: [ScanQuorum], asking nodes: [NodeNumber], own: NodeNumber) {
+    init(_ scan: PageScan, _ quorums: [ScanQuorum], asking nodes: [NodeNumber], own: NodeNumber) {
         self.scan = scan
         self.own = own
         self.quorums = quorums
@@ -171,12 +171,12 @@ public struct ScanRound: Sendable {
     ///
     /// - Parameter shares: what those of the pages speak for that do not for all keys.
     static func merge(
-        _ pages: [KeyScan.Page], of scan: KeyScan, shares: [KeyShare] = []
-    ) -> KeyScan.Page {
-        guard let first = pages.first else { return KeyScan.Page() }
+        _ pages: [PageScan.Page], of scan: PageScan, shares: [KeyShare] = []
+    ) -> PageScan.Page {
+        guard let first = pages.first else { return PageScan.Page() }
         let areEqual = pages.allSatisfy { $0.next == first.next && $0.keys == first.keys }
         if areEqual, scan.positions.upperBound == Position(rawValue: .max) { return first }
-        var merged = KeyScan.Page()
+        var merged = PageScan.Page()
         merged.next = pages.compactMap(\.next).min()
         let end = merged.next
         // How many show each key, and in which order they came.

@@ -18,9 +18,9 @@ public struct ScanSkips: Sendable {
     public init(joining parts: [ScanSkips]) { ranges = parts.flatMap(\.ranges) }
 
     /// Those of one shard, as far as the page can reach.
-    init(_ scan: KeyScan, _ trees: Trees, _ vnodes: Vnodes, _ context: ShardContext) {
+    init(_ scan: PageScan, _ trees: Trees, _ vnodes: Vnodes, _ context: ShardContext) {
         let partitioning = context.routing.partitioning
-        var valuesLeft = min(scan.recordsMax, KeyScan.pageRecordsMax)
+        var valuesLeft = min(scan.recordsMax, PageScan.pageRecordsMax)
         var runsLeft = Self.runsMax
         let first = partitioning.partition(of: scan.positions.lowerBound)
         for index in first.index...partitioning.partition(of: scan.positions.upperBound).index {
@@ -70,12 +70,12 @@ public struct ScanSkips: Sendable {
     }
 
     /// Makes one page of `scan` from pages of the runs of positions that are not skipped.
-    public func readPage(of scan: KeyScan, _ read: (KeyScan) -> ScanAnswer) -> ScanAnswer {
-        var page = KeyScan.Page()
+    public func readPage(of scan: PageScan, _ read: (PageScan) -> ScanAnswer) -> ScanAnswer {
+        var page = PageScan.Page()
         for positions in remainder(of: scan.positions) {
             var part = scan
             part.positions = positions
-            part.recordsMax = min(scan.recordsMax, KeyScan.pageRecordsMax) - page.recordCount
+            part.recordsMax = min(scan.recordsMax, PageScan.pageRecordsMax) - page.recordCount
             part.keysMax -= page.keys.count
             let isFull =
                 part.recordsMax <= 0 || part.keysMax <= 0 || page.byteCount >= PageReader.bytesMax

@@ -63,8 +63,8 @@ struct ScanCommands: CommandHandler {
         } catch {
             return answer(.error(error.text))
         }
-        guard let scan = KeyScan(request) else {
-            return answer(ScanAnswer.page(KeyScan.Page()).reply)
+        guard let scan = PageScan(request) else {
+            return answer(ScanAnswer.page(PageScan.Page()).reply)
         }
         let begins = request.cursor == 0
         if begins, isStale(map, beginsScan: true) { return answer(Self.staleMap) }

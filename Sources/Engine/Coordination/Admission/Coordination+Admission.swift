@@ -1,0 +1,147 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// The shard-wide conditions for running a command: bounds, barriers and turns.
+extension Coordination {
+    /// A decision about held writes normally takes a few round trips.
+    private static let heldMsMax: UInt32 = 1000
+
+    /// Commands without a reply, wherever they are.
+    @inline(__always)
+    var commandCount: Int { queues.count + writes.commandCount + storeWaiters.commandCount }
+
+    /// A full shard takes only reads that it can answer at once.
+    @inline(__always)
+    var isFull: Bool { commandCount >= limits.count || writes.bytes >= limits.bytes }
+
+    /// Whether a command may be queued. The count alone bounds small values, so that large ones
+    /// cannot crowd them out.
+    @inline(__always)
+    func hasRoom(for request: Request) -> Bool {
+        !isFull && (queues.bytes < limits.bytes || request.operation.payloadSize < limits.smallSize)
+    }
+
+    /// Nil if the command may be routed.
+    @inline(__always)
+    mutating func checkAdmission(
+        of command: PendingCommand, isCleared: Bool, _ context: inout ShardContext
+    ) -> Step? {
+        if let suspension {
+            refuse(command.request, suspension, .epoch, &context)
+            return .done
+        }
+        if !isCleared, let line = barrier(before: command.request, &context) {
+            guard line == .heldWrites, context.now.monotonicNs >= Self.holdLimitNs(of: command)
+            else { return .wait(line) }
+            respond(to: command.request.origin, CoordinationError.writesHeld, &context)
+            return .done
+        }
+        guard writes.bytes >= limits.bytes, command.request.operation.kind != .read else {
+            return nil
+        }
+        rejectAsFull(command.request, &context)
+        return .done
+    }
+
+    /// What keeps a command from being cleared now. A transaction's parts have passed the gate and
+    /// own their slot.
+    @inline(__always)
+    mutating func barrier(before request: Request, _ context: inout ShardContext) -> Line? {
+        let isPart = if case .transaction = request.origin { true } else { false }
+        if !isPart, !gate.isOpen(&context) {
+            gate.askIfNeeded(&context)
+            return .epochGate
+        }
+        if areWritesHeld, request.operation.kind != .read { return .heldWrites }
+        guard !isPart, !transactions.isEmpty else { return nil }
+        let slot = request.key.position.slot
+        return transactions.isRunning(slot) ? .transaction(slot: slot) : nil
+    }
+
+    /// When a held write is rejected, so that the reads behind it can still succeed.
+    private static func holdLimitNs(of command: PendingCommand) -> UInt64 {
+        if case .transaction = command.request.origin { return 0 }
+        let waitMs = min(command.request.consistency.timeoutMs / 2, heldMsMax)
+        return command.arrivedNs + UInt64(waitMs) * 1_000_000
+    }
+
+    /// A node whose clock is wrong coordinates nothing; other replicas may.
+    @inline(never)
+    mutating func refuseForClock(_ request: Request, _ context: inout ShardContext) -> Step {
+        context.counters.clockRefusals += 1
+        let text = "\(clockJudgement.defect ?? ""): it does not coordinate"
+        refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
+        return .done
+    }
+
+    /// Parks a lane in a line, and sets the timer that the line needs.
+    mutating func park(_ lane: LaneID, in line: Line, _ context: inout ShardContext) {
+        queues.park(lane, .line(line))
+        switch line {
+        case .nextPass, .disk:
+            context.work.noteWaiting(nowNs: context.now.monotonicNs)
+            heavyWork.noteWaiting(nowNs: context.now.monotonicNs)
+        case .heldWrites:
+            let head = queues.head(of: lane)
+            queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
+        case .epochGate, .transaction, .ownWrite, .restart: break
+        }
+    }
+
+    // MARK: Heavy work
+
+    /// Stops reading from a client whose new command waits for a turn: what it has sent after that
+    /// costs nothing while it stays in the socket.
+    @inline(__always)
+    mutating func throttleIfPostponed(
+        _ origin: Request.Origin, in lane: LaneID, _ context: inout ShardContext
+    ) {
+        guard case .line(let line) = queues[lane].wait, line == .nextPass || line == .disk else {
+            return
+        }
+        context.counters.postponements += 1
+        if case .client(let number) = origin { context.effects.append(.heldBack(number)) }
+    }
+
+    /// Gives postponed lanes their turns, as far as the pass has room.
+    mutating func resumeHeavyWork(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        let (nowNs, bounds) = (context.now.monotonicNs, context.work.bounds)
+        guard heavyWork.wakeNs <= nowNs else { return }
+        // A command that starts with a load or a read spends nothing until that has ended.
+        var planned = context.work.spent
+        while max(planned, context.work.spent) < bounds.passMax {
+            let stalled = queues.first(in: .disk).flatMap {
+                let isReady = workload(ofHeadOf: $0, &store).bytes < context.work.writeMax
+                return isReady ? $0 : nil
+            }
+            guard let lane = stalled ?? queues.first(in: .nextPass) else { break }
+            rejectLateHeads(of: lane, &context)
+            if let head = queues[lane].commands.first {
+                let work = workload(ofHeadOf: lane, &store)
+                planned += max(work.bytes, work.isCached ? bounds.leastOfOne : bounds.workMin)
+                // The node that forwarded a command keeps counting from its arrival.
+                switch queues[lane].source {
+                case .client, .transaction: queues.restartTimeout(of: head, nowNs: nowNs)
+                case .peer: break
+                }
+            }
+            advance(lane, Turn(isGranted: true), &store, &context)
+        }
+        heavyWork.endTurn(
+            nowNs: nowNs, awaitsPass: queues.first(in: .nextPass) != nil,
+            awaitsDisk: queues.first(in: .disk) != nil)
+    }
+
+    private mutating func workload(ofHeadOf lane: LaneID, _ store: inout ReplicaStore) -> (
+        bytes: Int, isCached: Bool
+    ) {
+        let request = queues[queues.head(of: lane)].command.request
+        let handle = store.peek(request.key)
+        return (request.operation.workload(onValueOf: store.size(of: handle)), handle != nil)
+    }
+}

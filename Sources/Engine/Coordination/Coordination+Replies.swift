@@ -1,0 +1,74 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+
+/// Sending replies to clients, forwarding peers and transactions.
+extension Coordination {
+    mutating func respond(
+        to origin: Request.Origin, _ reply: consuming Reply, after hold: Hold = .none,
+        _ context: inout ShardContext
+    ) {
+        // The first run may have been read before the flush, so no error may say "not done".
+        if !repeated.isEmpty, repeated.remove(origin) != nil, reply.isError {
+            reply = CoordinationError.abandoned
+        }
+        switch origin {
+        case .client(let number): context.effects.append(.reply(number, reply, after: hold))
+        case .peer(let link, let id):
+            var bytes: [UInt8] = []
+            ReplyEncoder(version: .three).encode(reply, into: &bytes)
+            context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
+        case .transaction(let slot, let number):
+            transactions.noteReply(slot, number, reply, after: hold)
+        }
+    }
+
+    /// Rejects a command that has not run. A forwarding peer gets the refusal instead of the reply,
+    /// and may try another replica, unless the command has written before a flush.
+    mutating func refuse(
+        _ request: Request, _ reply: Reply, _ refusal: PeerMessage.Refusal,
+        _ context: inout ShardContext
+    ) {
+        guard case .peer(let link, let id) = request.origin else {
+            return respond(to: request.origin, reply, &context)
+        }
+        guard repeated.contains(request.origin) else { return context.refuse(id, refusal, link) }
+        context.counters.refusals += 1
+        respond(to: request.origin, CoordinationError.abandoned, &context)
+    }
+
+    /// The same for a forwarded command whose sender has stopped waiting.
+    mutating func dropLate(_ origin: Request.Origin, _ context: inout ShardContext) {
+        guard case .peer(let link, let id) = origin else { fatalError("it was not forwarded") }
+        guard repeated.contains(origin) else { return context.dropLate(id, link) }
+        context.counters.lateDrops += 1
+        respond(to: origin, CoordinationError.abandoned, &context)
+    }
+
+    @inline(never)
+    mutating func rejectAsFull(_ request: Request, _ context: inout ShardContext) {
+        context.counters.overloads += 1
+        let text = "\(commandCount) requests are under way on this shard"
+        respond(to: request.origin, .error("OVERLOADED", .notDone, text), &context)
+    }
+
+    mutating func rejectForQuorum(
+        _ origin: Request.Origin, _ reply: Reply, _ context: inout ShardContext
+    ) {
+        context.counters.quorumFailures += 1
+        respond(to: origin, reply, &context)
+    }
+
+    /// Rejects a command to which no replica has responded.
+    mutating func rejectUnasked(
+        _ command: PendingCommand, mayHaveRun: Bool, _ context: inout ShardContext
+    ) {
+        let (consistency, isRead) =
+            (command.request.consistency, command.request.operation.kind == .read)
+        let reply = CoordinationError.noQuorum(
+            0, of: isRead ? consistency.r : consistency.w, arePrimaries: false,
+            ns: context.now.monotonicNs - command.arrivedNs, mayHaveRun: mayHaveRun && !isRead)
+        rejectForQuorum(command.request.origin, reply, &context)
+    }
+}

@@ -1,0 +1,54 @@
+internal import MartletRESP
+
+/// Error replies. The texts are released, and clients may act on them.
+enum CoordinationError {
+    static let abandoned = Reply.error(
+        "TRYAGAIN", .unknown, "keys were moved or flushed while the command ran")
+    static let topologyChanging = Reply.error(
+        "TRYAGAIN", .notDone, "the cluster's topology is changing")
+    static let epochUnconfirmed = Reply.error(
+        "TRYAGAIN", .notDone, "the other members have not told yet by what they serve")
+    static let writesHeld = Reply.error(
+        "TRYAGAIN", .notDone, "members are changing; writes are held for a moment")
+    static let diskFull = Reply.error(
+        "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
+    static let unknownKey = Reply.error(
+        "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
+    static let needsPrimary = Reply.error(
+        "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
+    static let notSuperseded = Reply.error(
+        "NOQUORUM", .unknown, "the write was made, beside something that could not be removed")
+    static let unverified = Reply.error(
+        "NOQUORUM", .notDone, "this replica is unverified until it is compared with the others")
+    static let unreadable = Reply.error("NOQUORUM", .notDone, "this replica's copy cannot be read")
+    static let tooManyLoads = Reply.error("OVERLOADED", .notDone, "too many keys wait for the disk")
+    static let tooManyReads = Reply.error(
+        "OVERLOADED", .notDone, "too many reads wait for the disk")
+    static let diskBehind = Reply.error(
+        "OVERLOADED", .notDone, "the disk is too far behind to read more")
+    static let loopBehind = Reply.error(
+        "OVERLOADED", .notDone, "this shard is too far behind to begin more")
+    static let noTurn = Reply.error(
+        "OVERLOADED", .notDone, "commands on large values had their turn before this one")
+    static let overtaken = Reply.error(
+        "OVERLOADED", .notDone, "the command was not carried out, and those after it may have been")
+
+    /// - Parameter mayHaveRun: always true for a write that a peer has forwarded. A peer of release
+    ///   fe9185f passes this error on for a whole `MSET`, also after writing other keys.
+    static func noQuorum(
+        _ count: Int, of required: Int, arePrimaries: Bool, ns: UInt64, mayHaveRun: Bool
+    ) -> Reply {
+        let noun = arePrimaries ? "primaries" : "replicas"
+        let text = "\(count) of \(required) \(noun) answered in \(ns / 1_000_000) ms"
+        return .error("NOQUORUM", mayHaveRun ? .unknown : .notDone, text)
+    }
+
+    static func unreachable(_ count: Int, of required: Int, arePrimaries: Bool) -> Reply {
+        let noun = arePrimaries ? "primaries" : "replicas"
+        return .error("NOQUORUM", .notDone, "\(count) of \(required) \(noun) can be reached")
+    }
+
+    static func diskTimeout(ns: UInt64) -> Reply {
+        .error("OVERLOADED", .notDone, "the disk has not answered in \(ns / 1_000_000) ms")
+    }
+}

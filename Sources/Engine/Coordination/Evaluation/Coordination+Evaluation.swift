@@ -1,0 +1,54 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRESP
+
+/// Evaluating a command that has nothing left to wait for.
+extension Coordination {
+    /// - Parameter shown: the object that a read shows instead of the cached one.
+    /// - Parameter hasPrimary: a primary has responded to a fallback coordinator's read.
+    mutating func evaluate(
+        _ command: PendingCommand, on handle: CacheHandle, as shown: ObjectSnapshot? = nil,
+        hasPrimary: Bool = false, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let evaluation = Evaluator.evaluate(
+            command.request, handle: handle, as: shown, &store, &context)
+        let error = Self.fallbackError(
+            command.request, evaluation, handle, as: shown, hasPrimary: hasPrimary, &store)
+        if let error { return rejectForQuorum(command.request.origin, error, &context) }
+        perform(evaluation, for: command, handle, replicas, &store, &context)
+    }
+
+    /// Replies, or makes the write.
+    @inline(__always)
+    mutating func perform(
+        _ evaluation: consuming Evaluation, for command: PendingCommand, _ handle: CacheHandle,
+        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        switch consume evaluation {
+        case .write(let reply, let mutation):
+            write(mutation, reply, for: command, handle, replicas, &store, &context)
+        case .reply(var reply, let isFound):
+            let origin = command.request.origin
+            if context.isSpaceLow, reply == CoordinationError.diskFull, case .peer = origin {
+                // Another replica may have space.
+                return refuse(command.request, reply, .diskFull, &context)
+            }
+            context.counters.reads += 1
+            if command.request.operation.kind == .read {
+                context.counters.noteLookup(isFound: isFound)
+            }
+            // It writes nothing now, but what it wrote before the flush may have been read.
+            if !repeated.isEmpty, repeated.contains(origin), command.request.operation.mayKeepValue
+            {
+                reply = CoordinationError.abandoned
+            }
+            var hold = Hold(
+                batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
+            if injected(.repliesBeforeSync) { hold.isDurable = false }
+            respond(to: origin, reply, after: context.batches.left(of: hold), &context)
+        }
+    }
+}

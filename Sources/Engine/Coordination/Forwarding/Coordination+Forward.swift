@@ -1,0 +1,283 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// Running a lane's commands on another node, a batch at a time.
+///
+/// A write runs at most once. It goes to a second coordinator only if the first has refused it, and
+/// carries a deadline on the coordinator's clock (`ClockBounds`), before which it is not given up.
+///
+/// Refused commands keep their place in the lane, and go with the next batch. If a later command
+/// has run meanwhile, they fail instead.
+extension Coordination {
+    /// Sends the front of the lane to one node. Returns false after rejecting the head.
+    mutating func forwardBatch(of lane: LaneID, _ context: inout ShardContext) -> Bool {
+        let head = queues.head(of: lane)
+        guard let node = coordinator(for: head, queues[lane].batch.coordinator, &context) else {
+            if queues[head].forward == 0 { context.counters.forwards += 1 }
+            rejectUnasked(dequeue(head), mayHaveRun: false, &context)
+            return false
+        }
+        queues.park(lane, .forwardedBatch)
+        queues[batchOf: lane].openPass = context.pass
+        var next: EntryID? = head
+        while let id = next, queues[lane].batch.inFlightCount < ForwardedBatch.countMax,
+            queues.isCleared(id), !forwarding.hasRefused(queues[id].forward, node)
+        {
+            queues[batchOf: lane].inFlightCount += 1
+            send(id, to: node, &context)
+            next = queues.next(after: id)
+        }
+        invariant(queues[lane].batch.inFlightCount > 0, "a batch is empty")
+        return true
+    }
+
+    /// Adds the lane's new last command to the batch, if that is still in the same frame.
+    mutating func extendBatch(of lane: LaneID, with id: EntryID, _ context: inout ShardContext) {
+        if injected(.forwardsOutOfOrder), let node = coordinator(for: id, nil, &context) {
+            queues[batchOf: lane].inFlightCount += 1
+            return send(id, to: node, &context)
+        }
+        let (batch, first) = (queues[lane].batch, queues[queues.head(of: lane)].forward)
+        guard batch.openPass == context.pass, batch.inFlightCount < ForwardedBatch.countMax,
+            batch.inFlightCount == queues[lane].commands.count - 1,
+            let node = forwarding.requests.look(first, { $0?.last?.node }),
+            context.routing.canReach(node)
+        else { return }
+        queues[batchOf: lane].inFlightCount += 1
+        send(id, to: node, &context)
+    }
+
+    /// The fastest reachable primary, or else fallback, that has not refused the command.
+    private mutating func coordinator(
+        for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber? = nil,
+        _ context: inout ShardContext
+    ) -> NodeNumber? {
+        let replicas = context.routing.replicas(of: queues[id].command.request.key)
+        var order = forwarding.latencies.order(of: replicas, from: 0, doesFade: true, &context)
+        if order.count == 0 {
+            for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
+        }
+        // A slot's transactions are isolated only at one coordinator.
+        if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
+        var best: NodeNumber?
+        for index in 0..<order.count {
+            let node = replicas.nodes[order[index]]
+            guard node != slow, !forwarding.hasRefused(queues[id].forward, node) else { continue }
+            if node == preferred { return node }
+            best = best ?? node
+        }
+        return best
+    }
+
+    private mutating func send(_ id: EntryID, to node: NodeNumber, _ context: inout ShardContext) {
+        if queues[id].forward == 0 {
+            context.counters.forwards += 1
+            forwarding.hedgeBudget.noteRead()
+            queues.setForward(forwarding.requests.insert(ForwardRequest(entry: id)), of: id)
+        }
+        let (request, number) = (queues[id].command.request, queues[id].forward)
+        let (nowNs, deadlineNs) = (context.now.monotonicNs, queues[id].command.deadlineNs)
+        let replicas = context.routing.replicas(of: request.key)
+        var consistency = request.consistency.forPeer(
+            replicas, timeoutMs: context.remainingMs(until: deadlineNs))
+        // Reads are numbered too: a duplicate would show what was written after it.
+        forwarding.lastSequence += 1
+        consistency.sequence = forwarding.lastSequence
+        var endsNs = nowNs
+        if request.operation.kind != .read {
+            // Some time is left for a second coordinator, and a broken connection costs at most 5 s.
+            let leftNs = deadlineNs - min(nowNs, deadlineNs)
+            let portionNs = min(leftNs - leftNs / 4, 5_000_000_000)
+            // Zero has always passed. The refusal brings a reading of the node's clock.
+            let remoteNs = forwarding.clocks.leastNs(node, nowNs: nowNs)
+            consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
+            if remoteNs != nil { endsNs += portionNs }
+        }
+        let isSecondTry = forwarding.requests.update(number) { forward in
+            forward.earlier = forward.last
+            forward.last = .init(node: node, atNs: nowNs, isSecondTry: forward.wasLate)
+            forward.endsNs = endsNs
+            return forward.wasLate
+        }
+        let message = PeerMessage.forward(
+            id: isSecondTry == true ? number | ForwardRequest.secondTry : number,
+            consistency: consistency,
+            arguments: KeyRequest(key: request.key.bytes, operation: request.operation).arguments)
+        context.send(message, to: node, about: replicas)
+        _ = forwarding.latencies.noteRequest(to: node, nowNs: nowNs)
+        if id == queues.head(of: queues[id].lane) { scheduleHedge(of: id, nowNs: nowNs) }
+    }
+
+    // MARK: Responses
+
+    mutating func finishForward(
+        _ responseID: UInt64, _ bytes: [UInt8], from node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
+        // A late response.
+        guard forwarding.isInFlight(number),
+            let (id, askedNs, other) = forwarding.requests.update(
+                number, { ($0.entry, $0.remove(node), $0.last) })
+        else { return }
+        if let askedNs {
+            forwarding.latencies.noteResponse(node, askedNs: askedNs, nowNs: nowNs)
+            if let other, other.atNs < askedNs { context.counters.hedgesWon += 1 }
+        }
+        var parser = ReplyParser()
+        parser.append(bytes)
+        let origin = queues[id].command.request.origin
+        if case .reply(let reply) = parser.next() {
+            respond(to: origin, reply.withOutcomes, &context)
+        } else {
+            respond(to: origin, .error("ERR", .unknown, "a peer's answer was malformed"), &context)
+        }
+        queues[batchOf: queues[id].lane].coordinator = node
+        leaveBatch(id, mayHaveRun: true, &store, &context)
+    }
+
+    /// - Parameter refusal: nil if the connection broke, so that the command may have run.
+    mutating func failForward(
+        _ responseID: UInt64, at node: NodeNumber, _ refusal: PeerMessage.Refusal?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
+        // A late or repeated refusal.
+        guard var forward = forwarding.requests[number],
+            refusal == nil || forward.expects(responseID, from: node), forward.remove(node) != nil
+        else { return }
+        forwarding.latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
+        let (id, lane) = (forward.entry, queues[forward.entry].lane)
+        let command = queues[id].command
+        forward.isLost = refusal == nil && command.request.operation.kind != .read
+        if injected(.forwardsTwice) { forward.isLost = false }
+        if !forward.isInFlight {
+            // The node's clock was not known well, or this node's topology was too old.
+            let mayRetry = (refusal == .late || refusal == .epoch) && !forward.wasLate
+            if mayRetry { forward.wasLate = true } else { forward.refusedBy.append(node) }
+        }
+        _ = forwarding.requests.update(number) { $0 = forward }
+        // A hedged read is still in flight at another node.
+        guard forward.last == nil else { return }
+        queues[batchOf: lane].openPass = nil
+        if forward.isLost {
+            expireForward(id, &store, &context)
+        } else if command.sequence < queues[lane].batch.passedSequence {
+            rejectAsOvertaken(command.request.origin, &context)
+            leaveBatch(id, mayHaveRun: false, &store, &context)
+        } else {
+            queues[batchOf: lane].inFlightCount -= 1
+            advanceIfBatchHasEnded(lane, &store, &context)
+        }
+    }
+
+    /// Times out a command in flight. A lost write ends as soon as it can no longer start.
+    mutating func expireForward(
+        _ id: EntryID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let command = queues[id].command
+        guard let forward = forwarding.requests[queues[id].forward] else {
+            fatalError("the command was not forwarded")
+        }
+        let dueNs = min(command.deadlineNs, forward.isLost ? forward.endsNs : .max)
+        guard context.now.monotonicNs >= dueNs else { return queues.setTimer(of: id, atNs: dueNs) }
+        for case let attempt? in [forward.last, forward.earlier] {
+            context.noteTimeout(of: attempt.node)
+        }
+        rejectUnasked(command, mayHaveRun: true, &context)
+        leaveBatch(id, mayHaveRun: command.request.operation.kind != .read, &store, &context)
+    }
+
+    /// Removes an answered command. If it may have run, the refused ones before it must not.
+    private mutating func leaveBatch(
+        _ id: EntryID, mayHaveRun: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (lane, nowNs) = (queues[id].lane, context.now.monotonicNs)
+        let head = queues.head(of: lane)
+        if mayHaveRun {
+            var next: EntryID? = head
+            while let earlier = next, earlier != id {
+                next = queues.next(after: earlier)
+                guard !forwarding.isInFlight(queues[earlier].forward) else { continue }
+                rejectAsOvertaken(dequeue(earlier).request.origin, &context)
+            }
+            let passed = max(queues[lane].batch.passedSequence, queues[id].command.sequence)
+            queues[batchOf: lane].passedSequence = passed
+        }
+        forwarding.stopWaiting(for: queues[id].forward, nowNs: nowNs)
+        _ = dequeue(id)
+        queues[batchOf: lane].inFlightCount -= 1
+        if let first = queues[lane].commands.first, first != head {
+            scheduleHedge(of: first, nowNs: nowNs)
+        }
+        advanceIfBatchHasEnded(lane, &store, &context)
+    }
+
+    private mutating func advanceIfBatchHasEnded(
+        _ lane: LaneID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard queues[lane].batch.inFlightCount == 0 else { return }
+        queues.clear(lane, through: nil)
+        advance(lane, Turn(), &store, &context)
+    }
+
+    private mutating func rejectAsOvertaken(_ origin: Request.Origin, _ context: inout ShardContext)
+    {
+        context.counters.overloads += 1
+        respond(to: origin, CoordinationError.overtaken, &context)
+    }
+
+    // MARK: Hedging
+
+    /// Only a read at the head of its lane is hedged: two coordinators would make a write twice.
+    private mutating func scheduleHedge(of head: EntryID, nowNs: UInt64) {
+        let number = queues[head].forward
+        guard queues[head].command.request.operation.kind == .read,
+            let node = forwarding.requests.look(number, { $0?.last?.node })
+        else { return }
+        let slowNs = forwarding.latencies.slowNs(of: node)
+        forwarding.hedgeTimes.schedule(number, atNs: nowNs + slowNs, nowNs: nowNs)
+    }
+
+    /// Asks a second coordinator for a slow read, if its whole batch only reads.
+    mutating func hedgeForward(_ number: UInt64, _ context: inout ShardContext) {
+        guard let forward = forwarding.requests[number] else { fatalError("the command has ended") }
+        let (id, lane) = (forward.entry, queues[forward.entry].lane)
+        // It has been refused, hedged or passed since this was scheduled.
+        guard let slow = forward.last?.node, forward.earlier == nil, forward.refusedBy.isEmpty,
+            queues.head(of: lane) == id,
+            queues[id].command.sequence > queues[lane].batch.passedSequence
+        else { return }
+        var (batch, next) = ([EntryID](), EntryID?.some(id))
+        while let member = next, batch.count < queues[lane].batch.inFlightCount {
+            if forwarding.isInFlight(queues[member].forward) { batch.append(member) }
+            next = queues.next(after: member)
+        }
+        guard batch.allSatisfy({ queues[$0].command.request.operation.kind == .read }),
+            let node = coordinator(for: id, nil, except: slow, &context)
+        else { return }
+        let nowNs = context.now.monotonicNs
+        guard forwarding.hedgeBudget.spend() else {
+            context.counters.hedgesDenied += 1
+            let retryNs = nowNs + PeerLatencies.hedgeRetryNs
+            return forwarding.hedgeTimes.schedule(number, atNs: retryNs, nowNs: nowNs)
+        }
+        context.counters.hedges += 1
+        // The later reads might show less than this one, so they wait for the next batch. New IDs
+        // make their responses late.
+        for other in batch.dropFirst() {
+            forwarding.stopWaiting(for: queues[other].forward, nowNs: nowNs)
+            if let recalled = forwarding.requests.remove(queues[other].forward) {
+                queues.setForward(forwarding.requests.insert(recalled), of: other)
+            }
+        }
+        queues[batchOf: lane].inFlightCount = 1
+        queues[batchOf: lane].openPass = nil
+        send(id, to: node, &context)
+    }
+}

@@ -1,0 +1,46 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
+
+/// The receiving side of forwarding.
+extension Coordination {
+    /// Admits a forwarded command at most once, and not after its sender has stopped waiting.
+    mutating func receiveForwarded(
+        _ id: UInt64, _ consistency: PeerConsistency, _ arguments: [[UInt8]], link: LinkID,
+        _ header: PeerFrameHeader, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (nowNs, origin) = (context.now.monotonicNs, Request.Origin.peer(link, id: id))
+        var isNew =
+            consistency.sequence == 0
+            || forwarding.received.insert(consistency.sequence, link, nowNs: nowNs)
+        if injected(.takesTwice) { isNew = true }
+        // A duplicate gets no response: a refusal would be taken for one of the original.
+        guard isNew else { return }
+        var isTooOld = nowNs >= consistency.beginByNs
+        if injected(.beginsLate) { isTooOld = false }
+        guard consistency.timeoutMs > 0, !isTooOld else { return dropLate(origin, &context) }
+        switch Invocation.interpret(arguments: arguments) {
+        case .key(let command):
+            var request = Request(
+                origin: origin, key: ObjectKey(command.key), operation: command.operation,
+                consistency: Consistency(consistency, n: context.routing.replicaCount))
+            guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
+                return refuse(request, CoordinationError.topologyChanging, .epoch, &context)
+            }
+            guard !isLeaving else {
+                return refuse(request, CoordinationError.topologyChanging, .leaving, &context)
+            }
+            request.beginByNs = consistency.beginByNs
+            if request.beginByNs < .max {
+                forwarding.latestBeginNs = max(forwarding.latestBeginNs, request.beginByNs)
+            }
+            admit(request, &store, &context)
+        case .failure(let reply): respond(to: origin, reply, &context)
+        case .plan, .session:
+            respond(to: origin, .error("ERR a command without a key was forwarded"), &context)
+        }
+    }
+}

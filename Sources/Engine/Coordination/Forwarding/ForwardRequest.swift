@@ -1,0 +1,42 @@
+internal import MartletEssentials
+
+/// The attempts to have a queued command coordinated by another node.
+struct ForwardRequest: InFlight {
+    struct Attempt: Sendable {
+        var node: NodeNumber
+        var atNs: UInt64
+        var isSecondTry = false
+    }
+
+    /// Set in the ID of an attempt after `wasLate`, so that a duplicate of the first refusal is not
+    /// taken for a refusal of the second attempt.
+    static let secondTry: UInt64 = 1 << 31
+
+    let entry: EntryID
+    /// The attempt in flight, and the one before it if a read was hedged.
+    var last: Attempt?
+    var earlier: Attempt?
+    /// After this, no node that was asked starts the command.
+    var endsNs: UInt64 = 0
+    /// A write whose connection broke: it may still run until `endsNs`.
+    var isLost = false
+    var refusedBy: [NodeNumber] = []
+    /// Whether a node has refused it as late, or for an old epoch. That allows one retry.
+    var wasLate = false
+
+    var isInFlight: Bool { last != nil || isLost }
+
+    /// Whether a response with this ID is to the latest attempt at `node`.
+    func expects(_ id: UInt64, from node: NodeNumber) -> Bool {
+        let attempt = last?.node == node ? last : earlier
+        return attempt?.isSecondTry == (id & Self.secondTry != 0)
+    }
+
+    func awaits(_ node: NodeNumber) -> Bool { last?.node == node || earlier?.node == node }
+
+    /// Ends the attempt at `node`, and returns when it was made.
+    mutating func remove(_ node: NodeNumber) -> UInt64? {
+        if last?.node == node { return exchange(&last, with: earlier.take())?.atNs }
+        return earlier?.node == node ? earlier.take()?.atNs : nil
+    }
+}

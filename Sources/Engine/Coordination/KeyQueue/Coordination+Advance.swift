@@ -1,0 +1,270 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// The path of every command, from its arrival until it is evaluated, rejected or waiting.
+///
+/// `attempt` runs a command or says what it needs. If it needs something, `wait` starts that and
+/// parks the command's lane. Whatever ends the wait calls `advance`, which attempts the head again.
+extension Coordination {
+    /// The result of an attempt to run a command.
+    enum Step {
+        /// It was evaluated, started as a transaction, or rejected.
+        case done
+        case wait(Line)
+        case load(ofHints: Bool)
+        case awaitOverwrite
+        case read(CacheHandle, ReplicaSet)
+        case forward
+    }
+
+    /// What a lane has gained by waiting.
+    struct Turn {
+        /// The pinned entry that it has waited for.
+        var handle: CacheHandle?
+        /// The next command runs in this pass, however large its value is.
+        var isGranted = false
+    }
+
+    /// Takes a command from a client or a forwarding peer.
+    @inline(__always)
+    mutating func admit(
+        _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        // A loop that has just stalled is behind only until the gate opens again.
+        if admission.isLoopBehind, gate.isOpen(&context) {
+            context.counters.delayRefusals += 1
+            context.counters.overloads += 1
+            return refuse(request, CoordinationError.loopBehind, .overloaded, &context)
+        }
+        submit(request, &store, &context)
+    }
+
+    /// Runs a command at once if it can, without touching a queue, and queues it otherwise.
+    mutating func submit(
+        _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        if request.operation.kind != .read, isFull { return rejectAsFull(request, &context) }
+        lastSequence += 1
+        let command = PendingCommand(
+            request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
+        if let lane = queues.lane(for: command.request) {
+            return join(lane, with: command, &store, &context)
+        }
+        let step = attempt(command, isCleared: false, Turn(), &store, &context)
+        if case .done = step { return }
+        guard hasRoom(for: command.request) else { return rejectAsFull(command.request, &context) }
+        let (origin, lane) = (command.request.origin, queues.openLane(for: command.request))
+        queues.clear(lane, through: queues.add(consume command, to: lane))
+        guard wait(lane, for: step, &store, &context) else { return queues.close(lane) }
+        throttleIfPostponed(origin, in: lane, &context)
+    }
+
+    /// Queues a command behind others of its connection.
+    @inline(never)
+    private mutating func join(
+        _ lane: LaneID, with command: PendingCommand, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let (request, wait) = (command.request, queues[lane].wait)
+        invariant(wait != .nothing, "a lane was left without anything to wait for")
+        if injected(.overtakesWaiting), wait.isForKey,
+            case .done = attempt(command, isCleared: false, Turn(), &store, &context)
+        {
+            return
+        }
+        if injected(.overtakesInTurns), wait == .line(.nextPass),
+            case .done = attempt(command, isCleared: false, Turn(isGranted: true), &store, &context)
+        {
+            return
+        }
+        guard hasRoom(for: request) else { return rejectAsFull(request, &context) }
+        let areAllCleared = queues[lane].commands.last.map { queues.isCleared($0) } ?? false
+        let id = queues.add(command, to: lane)
+        throttleIfPostponed(request.origin, in: lane, &context)
+        guard areAllCleared, barrier(before: request, &context) == nil else { return }
+        queues.clear(lane, through: id)
+        if wait == .forwardedBatch { return extendBatch(of: lane, with: id, &context) }
+        // It may run without a lookup of its own, which the statistics count for each command.
+        if replicas(of: request.key, &context).isHeldHere {
+            _ = store.find(request.key, &context)
+        } else if case .reading = queues[queues[lane].queue].state {
+            context.counters.fallbackCommands += 1
+        }
+    }
+
+    /// Runs a lane's commands until one has to wait, and closes the lane if none is left.
+    mutating func advance(
+        _ lane: LaneID, _ turn: Turn = Turn(), _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        invariant(queues[lane].batch.inFlightCount == 0, "a lane runs past its forwarded batch")
+        queues.park(lane, .nothing)
+        var turn = turn
+        while let head = queues[lane].commands.first {
+            let (command, isCleared) = (queues[head].command, queues.isCleared(head))
+            // If the head meets a barrier, parking the lane revokes this.
+            if !isCleared {
+                queues.clear(lane, through: areWritesHeld ? head : queues[lane].commands.last)
+            }
+            let step = attempt(command, isCleared: isCleared, turn, &store, &context)
+            if injected(.loadsChangeOrder), turn.handle != nil, case .wait(.nextPass) = step {
+                queues.swapFirstTwo(in: lane)
+            }
+            if wait(lane, for: step, &store, &context) { return }
+            if command.request.operation.isTransaction { queues.clear(lane, through: nil) }
+            turn.isGranted = false
+        }
+        queues.close(lane)
+    }
+
+    /// Advances the lanes that wait for the key, except those that a read in flight serves.
+    ///
+    /// - Parameter endsState: what the queue was waiting for has happened.
+    mutating func wake(
+        _ queue: QueueID, endsState: Bool = true, _ turn: Turn, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        var (turn, count) = (turn, queues[queue].waiting.count)
+        if endsState { queues.endState(of: queue) }
+        // Lanes that wait again go to the end, so the order is the same afterwards.
+        while count > 0, let lane = queues[queue].waiting.first {
+            count -= 1
+            if case .read = queues[lane].wait {
+                queues.park(lane, queues[lane].wait)
+            } else {
+                advance(lane, turn, &store, &context)
+                turn.isGranted = false
+            }
+        }
+    }
+
+    /// Advances every lane in the line once.
+    mutating func wake(_ line: Line, _ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for _ in 0..<queues.count(in: line) {
+            if let lane = queues.first(in: line) { advance(lane, Turn(), &store, &context) }
+        }
+    }
+
+    // MARK: One command
+
+    private mutating func attempt(
+        _ command: PendingCommand, isCleared: Bool, _ turn: Turn, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Step {
+        if let step = checkAdmission(of: command, isCleared: isCleared, &context) { return step }
+        let replicas = replicas(of: command.request.key, &context)
+        guard replicas.isServedHere else {
+            return attemptElsewhere(command, replicas, turn, &store, &context)
+        }
+        guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
+        if command.request.operation.isTransaction { return startTransaction(command) }
+        let awaited = turn.handle.flatMap { store.isFallbackCopy($0) ? nil : $0 }
+        let found = awaited ?? store.find(command.request.key, &context)
+        if context.work.isPressed {
+            // A command that has waited for a read keeps its place until it is evaluated.
+            let hasTurn = turn.isGranted || awaited != nil && command.request.needsRead(replicas)
+            let line = HeavyWork.line(
+                for: command.request.operation, size: found.map { store.size(of: $0) },
+                hasTurn: hasTurn, context.work)
+            if let line { return .wait(line) }
+        }
+        guard let handle = found else { return .load(ofHints: false) }
+        return attempt(command, on: handle, replicas, &store, &context)
+    }
+
+    /// Continues once the object is in memory.
+    @inline(__always)
+    private mutating func attempt(
+        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step {
+        guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
+        if command.request.needsRead(replicas) {
+            let isAttached =
+                context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
+            return isAttached ? .done : .read(handle, replicas)
+        }
+        evaluate(command, on: handle, replicas, &store, &context)
+        return .done
+    }
+
+    /// This node is no verified primary of the key. It forwards the command, or coordinates it as
+    /// a fallback from its hints. A forwarded command is never forwarded again.
+    @inline(never)
+    private mutating func attemptElsewhere(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ turn: Turn,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step {
+        let request = command.request
+        if !ownWrites.isEmpty, ownWrites.contains(ConnectionKey(request.origin, request.key)) {
+            return .wait(.ownWrite)
+        }
+        let canForward = request.mayBeForwarded && context.routing.canReachPrimary(of: replicas)
+        if replicas.isUnverified, replicas.isHeldHere || request.operation.isTransaction {
+            if canForward { return .forward }
+            refuse(request, CoordinationError.unverified, .unreadable, &context)
+            return .done
+        }
+        // A pipeline that has started on the fallback copy stays there, to see its own writes.
+        let hasStarted = turn.handle.map { store.isFallbackCopy($0) } ?? false
+        guard replicas.own != nil, !canForward || hasStarted && !request.operation.isTransaction
+        else {
+            if request.mayBeForwarded { return .forward }
+            refuse(request, CoordinationError.topologyChanging, .epoch, &context)
+            return .done
+        }
+        guard clockJudgement == .sound else { return refuseForClock(request, &context) }
+        if request.operation.isTransaction { return startTransaction(command) }
+        guard store.hints.isKnown(request.key) else { return .load(ofHints: true) }
+        if !hasStarted { context.counters.fallbackCommands += 1 }
+        let handle = store.openFallbackCopy(of: request.key, &context)
+        defer { store.unpin(handle) }
+        return attempt(command, on: handle, replicas, &store, &context)
+    }
+
+    /// Starts what the lane's head needs, and parks the lane. Returns false if the head has left
+    /// the lane instead.
+    private mutating func wait(
+        _ lane: LaneID, for step: Step, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        let queue = queues[lane].queue
+        let isIdle = queues[queue].state == .idle
+        switch step {
+        case .done:
+            _ = dequeue(queues.head(of: lane))
+            return false
+        case .wait(let line):
+            park(lane, in: line, &context)
+            return true
+        case .forward: return forwardBatch(of: lane, &context)
+        case .read(let handle, let replicas):
+            if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
+        case .load(let ofHints):
+            if isIdle, !startLoad(for: lane, ofHints: ofHints, &store, &context) { return false }
+        case .awaitOverwrite:
+            if isIdle { queues.begin(.awaitingOverwrite, on: queue) }
+        }
+        queues.park(lane, .key)
+        return true
+    }
+
+    /// Takes a command out of its lane, for the caller to evaluate or answer.
+    @inline(__always)
+    mutating func dequeue(_ id: EntryID) -> PendingCommand {
+        if queues[id].forward != 0 { forwarding.discard(queues[id].forward) }
+        return queues.remove(id)
+    }
+
+    /// The replica set for a command that starts now.
+    @inline(__always)
+    mutating func replicas(of key: ObjectKey, _ context: inout ShardContext) -> ReplicaSet {
+        if !pinnedSlots.isEmpty, let former = pinnedSlots.replicas(of: key) { return former }
+        return context.routing.replicas(of: key)
+    }
+}

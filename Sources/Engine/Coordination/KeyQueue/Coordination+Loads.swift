@@ -1,0 +1,164 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
+
+/// Waiting for the store: starting a key queue's load, and resuming `StoreWaiters`.
+extension Coordination {
+    /// Starts to load the object, or the hints, that a lane's head needs. Returns false after
+    /// rejecting the head.
+    mutating func startLoad(
+        for lane: LaneID, ofHints: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        let (head, queue) = (queues.head(of: lane), queues[lane].queue)
+        let request = queues[head].command.request
+        // With no load in flight, nothing would ever show that the disk has caught up.
+        guard !admission.isDiskBehind || store.loads.count == 0 else {
+            context.counters.diskRefusals += 1
+            context.counters.overloads += 1
+            refuse(dequeue(head).request, CoordinationError.diskBehind, .overloaded, &context)
+            return false
+        }
+        // A short command may create a large value.
+        if !ofHints { context.work.spend(request.operation.workload(onValueOf: 0)) }
+        let token = storeWaiters.add(
+            .queue(queue), bytes: request.operation.payloadSize, nowNs: context.now.monotonicNs
+        ) { waiter in
+            guard ofHints else {
+                return store.load(
+                    request.key, cells: .headOnly, for: waiter, from: request.origin.source,
+                    &context)
+            }
+            let hints = store.awaitHints(of: request.key, for: waiter, &context)
+            if let hints, hints.isNew {
+                notices.post(.loadHints(request.key, load: hints.load), &context)
+            }
+            return hints?.load
+        }
+        guard let token else {
+            refuse(dequeue(head).request, CoordinationError.tooManyLoads, .overloaded, &context)
+            return false
+        }
+        queues.begin(.loading(token), on: queue)
+        return true
+    }
+
+    /// Tells admission control how long a load took. One that was served at once says nothing.
+    mutating func noteLoad(sinceNs: UInt64, _ now: Now) {
+        if sinceNs < now.monotonicNs {
+            admission.noteLoad(ns: now.monotonicNs - sinceNs, nowNs: now.monotonicNs)
+        }
+    }
+
+    /// The first timeout among the requests behind these waiters.
+    func firstDeadlineNs(of waiters: [LoadWaiter]) -> UInt64 {
+        waiters.flatMap { waiter -> [UInt64] in
+            guard case .queue(let queue) = storeWaiters[waiter.token]?.work,
+                queues[queue].state == .loading(waiter.token)
+            else { return [storeWaiters[waiter.token]?.deadlineNs ?? .max] }
+            return queues.waitingLanes(of: queue).flatMap(queues.commands(in:))
+                .map { queues[$0].command.deadlineNs }
+        }.min() ?? .max
+    }
+
+    /// A waiter's object is in memory, and pinned.
+    mutating func resume(
+        _ token: WaiterToken, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let waiter = storeWaiters.take(token)
+        switch waiter.work {
+        case .queue(let queue): resume(queue, token, handle, &store, &context)
+        case .supersede(let overwrite): supersede(overwrite, handle, &store, &context)
+        case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
+        // A late write is applied, since the costly part is done.
+        case .write, .check: serve(waiter.work, handle, &store, &context)
+        }
+    }
+
+    /// A key's hints are known, or the disk had no room to read them.
+    mutating func finishHintLoad(
+        _ load: UInt64, isRefused: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        // None if its commands have timed out.
+        for waiter in store.loads.take(load)?.waiters ?? [] {
+            if isRefused {
+                context.counters.overloads += 1
+                fail(waiter.token, .refused, &store, &context)
+            } else if case .queue(let queue) = storeWaiters.take(waiter.token).work {
+                noteLoad(sinceNs: waiter.sinceNs, context.now)
+                resume(queue, waiter.token, nil, &store, &context)
+            }
+        }
+    }
+
+    private mutating func resume(
+        _ queue: QueueID, _ token: WaiterToken, _ handle: CacheHandle?, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        // The queue was reset while its record was being repaired.
+        guard queues[queue].state == .loading(token) else { return }
+        var next = queues[queue].waiting.first
+        while let lane = next {
+            next = queues.next(after: lane)
+            rejectLateHeads(of: lane, &context)
+            if handle != nil { context.counters.cacheHits += UInt64(queues[lane].commands.count) }
+            if queues[lane].commands.count == 0 { queues.close(lane) }
+        }
+        // The first command runs at once, since the object may be evicted before a later pass.
+        wake(queue, Turn(handle: handle, isGranted: true), &store, &context)
+    }
+
+    mutating func fail(
+        _ token: WaiterToken, _ failure: LoadFailure, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        var (reply, refusal) = (CoordinationError.unreadable, PeerMessage.Refusal.unreadable)
+        if case .refused = failure {
+            (reply, refusal) = (CoordinationError.tooManyReads, .overloaded)
+        }
+        let work = storeWaiters.take(token).work
+        guard case .queue(let queue) = work else { return reject(work, refusal, &context) }
+        // The queue was reset while its record was being repaired.
+        guard queues[queue].state == .loading(token) else { return }
+        for lane in queues.waitingLanes(of: queue) {
+            while let head = queues[lane].commands.first, queues.isCleared(head) {
+                let request = dequeue(head).request
+                if case .unrepaired(let object, let copies) = failure, request.mayBeForwarded {
+                    answerUnreadable(request, from: object, copies: copies, &context)
+                } else {
+                    refuse(request, reply, refusal, &context)
+                }
+            }
+        }
+        wake(queue, Turn(), &store, &context)
+    }
+
+    /// A topology change has cancelled the waiter. Peers retry.
+    mutating func cancel(_ token: WaiterToken, isFlush: Bool, _ context: inout ShardContext) {
+        let work = storeWaiters.take(token).work
+        switch work {
+        case .queue(let queue):
+            if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
+        case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
+        case .write, .check: reject(work, .epoch, &context)
+        }
+    }
+
+    mutating func timeOut(_ waiter: StoreWaiters.Waiter, _ context: inout ShardContext) {
+        context.counters.lateDrops += 1
+        reject(waiter.work, .late, &context)
+    }
+
+    private mutating func reject(
+        _ work: StoreWaiters.Work, _ refusal: PeerMessage.Refusal, _ context: inout ShardContext
+    ) {
+        switch work {
+        case .queue: fatalError("a queue's commands are rejected one by one")
+        case .write(let link, let id, _, _, _), .check(let link, let id, _):
+            context.refuse(id, refusal, link)
+        case .supersede(let overwrite): fail(overwrite, &context)
+        }
+    }
+}

@@ -1,0 +1,106 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletReplication
+
+/// Timeouts of queued commands. Each ends by its own, whatever its lane waits for.
+extension Coordination {
+    /// A command's timer has run out.
+    mutating func expire(_ id: EntryID, _ store: inout ReplicaStore, _ context: inout ShardContext)
+    {
+        let (lane, deadlineNs) = (queues[id].lane, queues[id].command.deadlineNs)
+        let (wait, queue) = (queues[lane].wait, queues[lane].queue)
+        if forwarding.isInFlight(queues[id].forward) { return expireForward(id, &store, &context) }
+        guard deadlineNs <= context.now.monotonicNs, !outlivesTimeout(id, &store) else {
+            queues.setTimer(of: id, atNs: deadlineNs)
+            // The timer was set for the limit of held writes.
+            if wait == .line(.heldWrites) { advance(lane, Turn(), &store, &context) }
+            return
+        }
+        let wasHead = queues.head(of: lane) == id
+        rejectAsLate(id, &context)
+        if queues[lane].commands.count == 0 {
+            queues.close(lane)
+        } else if wasHead, mayRunAfterTimeout(lane) {
+            let handle = reads.round(of: queues[queue].state)?.handle
+            advance(lane, Turn(handle: handle), &store, &context)
+        }
+        endWaitIfUnneeded(queue, &store)
+    }
+
+    /// The repair of a record answers the commands that wait for it. And a command that needs no
+    /// read does not fail for the read ahead of it: it runs when that has ended.
+    private mutating func outlivesTimeout(_ id: EntryID, _ store: inout ReplicaStore) -> Bool {
+        let lane = queues[id].lane
+        guard queues[lane].wait.isForKey else { return false }
+        let state = queues[queues[lane].queue].state
+        if case .loading(let token) = state { return !storeWaiters.isLoading(token, &store) }
+        guard let round = reads.round(of: state), queues.head(of: lane) != id else { return false }
+        return !queues[id].command.request.needsRead(round.replicas)
+    }
+
+    /// Whether the lane's new head may not need what the old one waited for.
+    private mutating func mayRunAfterTimeout(_ lane: LaneID) -> Bool {
+        guard queues[lane].wait.isForKey else {
+            return queues[lane].wait == .line(.disk) || queues[lane].wait == .line(.heldWrites)
+        }
+        guard let round = reads.round(of: queues[queues[lane].queue].state) else { return false }
+        return queues.servedHead(of: lane)
+            .map { !queues[$0].command.request.needsRead(round.replicas) } ?? true
+    }
+
+    /// Stops a load, or the wait for an overwrite, that no lane waits for any more. A read ends by
+    /// its own timeout.
+    mutating func endWaitIfUnneeded(_ queue: QueueID, _ store: inout ReplicaStore) {
+        guard queues[queue].waiting.count == 0 else { return }
+        switch queues[queue].state {
+        case .idle, .reading: return
+        case .loading(let token): storeWaiters.cancel(token, &store)
+        case .awaitingOverwrite: break
+        }
+        queues.endState(of: queue)
+    }
+
+    /// Rejects the commands at the front of a lane whose deadline has passed since the last tick.
+    mutating func rejectLateHeads(of lane: LaneID, _ context: inout ShardContext) {
+        while let head = queues[lane].commands.first,
+            queues[head].command.deadlineNs <= context.now.monotonicNs
+        {
+            rejectAsLate(head, &context)
+        }
+    }
+
+    /// Answers a command with an error that names what its lane has waited for.
+    private mutating func rejectAsLate(_ id: EntryID, _ context: inout ShardContext) {
+        let (lane, isServed) = (queues[queues[id].lane], queues.isServed(id))
+        let command = dequeue(id)
+        let request = command.request
+        switch lane.wait {
+        case .nothing, .line(.restart): fatalError("a running lane has timed out")
+        case .key, .read:
+            let state = queues[lane.queue].state
+            if case .loading = state {
+                context.counters.lateDrops += 1
+                let ns = context.now.monotonicNs - command.arrivedNs
+                refuse(request, CoordinationError.diskTimeout(ns: ns), .late, &context)
+            } else if let round = reads.round(of: state), request.needsRead(round.replicas) {
+                if isServed { for node in round.awaitedNodes { context.noteTimeout(of: node) } }
+                let shortfall = isServed ? round.quorum.shortfall : nil
+                rejectRead(command, shortfall, round.replicas, &context)
+            } else {
+                rejectUnasked(command, mayHaveRun: true, &context)
+            }
+        case .line(.transaction): rejectUnasked(command, mayHaveRun: true, &context)
+        case .forwardedBatch, .line(.ownWrite): rejectUnasked(command, mayHaveRun: false, &context)
+        case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)
+        case .line(.epochGate):
+            context.counters.quorumFailures += 1
+            refuse(request, CoordinationError.epochUnconfirmed, .late, &context)
+        case .line(.nextPass), .line(.disk):
+            if case .peer = request.origin { return dropLate(request.origin, &context) }
+            context.counters.overloads += 1
+            respond(to: request.origin, CoordinationError.noTurn, &context)
+        }
+    }
+}

@@ -1,0 +1,137 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// A connection and a key.
+struct ConnectionKey: Hashable, Sendable {
+    let source: RequestSource
+    let key: ObjectKey
+
+    init(_ origin: Request.Origin, _ key: ObjectKey) {
+        source = origin.source
+        self.key = key
+    }
+}
+
+/// Topology changes and flushes. They reset the states of queues; commands stay where they are,
+/// and are routed again when their lanes restart. Forwarded batches go on, since only their
+/// coordinators know the outcome.
+extension Coordination {
+    /// Ends the rounds, loads and transactions that the change concerns. No command runs until
+    /// `restart`, so that the store can drop its data in between.
+    mutating func interrupt(
+        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        if change.isFlush { backlog.discardWrites() }
+        for slot in transactions.abandon(change) { pinnedSlots.unpin(slot) }
+        forwarding.forgetRefusals()
+        if injected(.keepsOldReplicas), !change.isFlush { return }
+        interruptWrites(change, &store, &context)
+        interruptReads(where: { change.concerns($0.replicas) }, &store, &context)
+        interruptQueues(where: change.concerns, &store, &context)
+    }
+
+    /// Runs the interrupted lanes: as many as one pass may, and the rest in later passes.
+    mutating func restart(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for command in exchange(&undone, with: []).sorted(by: { $0.sequence > $1.sequence }) {
+            requeue(command, &context)
+        }
+        var budget = suspension == nil ? context.settings.endingsMax : .max
+        let lanes = queues.first(in: .restart) == nil ? [] : queues.allLanes
+        for lane in lanes where queues[lane].wait == .line(.restart) {
+            guard budget > 0 else {
+                park(lane, in: .nextPass, &context)
+                continue
+            }
+            budget -= queues[lane].commands.count
+            advance(lane, Turn(), &store, &context)
+        }
+        drainBacklog(&store, &context)
+    }
+
+    /// Puts a command whose round was undone ahead of those that its connection has sent since.
+    private mutating func requeue(_ command: PendingCommand, _ context: inout ShardContext) {
+        if case .transaction = command.request.origin {
+            return respond(to: command.request.origin, CoordinationError.abandoned, &context)
+        }
+        let lane = queues.lane(for: command.request) ?? queues.openLane(for: command.request)
+        queues.add(command, to: lane, atFront: true)
+        if queues[lane].wait != .forwardedBatch { queues.park(lane, .line(.restart)) }
+    }
+
+    private mutating func interruptQueues(
+        where isConcerned: (Position) -> Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        for lane in queues.allLanes {
+            let (queue, wait) = (queues[lane].queue, queues[lane].wait)
+            guard wait.isForKey || wait == .line(.nextPass) || wait == .line(.disk),
+                isConcerned(queues[queue].key.position)
+            else { continue }
+            interrupt(lane, &context)
+            endWaitIfUnneeded(queue, &store)
+        }
+    }
+
+    /// The queue's read or load has been cancelled.
+    mutating func interruptLanes(of queue: QueueID, _ context: inout ShardContext) {
+        for lane in queues.waitingLanes(of: queue) { interrupt(lane, &context) }
+        queues.endState(of: queue)
+    }
+
+    /// The parts of a transaction fail instead of restarting.
+    private mutating func interrupt(_ lane: LaneID, _ context: inout ShardContext) {
+        guard case .transaction = queues[lane].source else {
+            return queues.park(lane, .line(.restart))
+        }
+        for id in queues.commands(in: lane) {
+            respond(to: dequeue(id).request.origin, CoordinationError.abandoned, &context)
+        }
+        queues.close(lane)
+    }
+
+    // MARK: Moves
+
+    /// Follows a step of a move, after which this node may no longer be a primary of some keys.
+    /// Running transactions finish here.
+    ///
+    /// - Parameter former: the routing before the step.
+    mutating func followMove(
+        _ change: Routing.Change, former: Routing, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        forwarding.forgetRefusals()
+        guard !change.demoted.isEmpty else { return }
+        let demoted = context.routing.change(of: change.demoted)
+        pinnedSlots.pin(transactions.pin(demoted), to: former)
+        let isConcerned = { [transactions] (position: Position) in
+            demoted.concerns(position) && !transactions.isRunning(position.slot)
+        }
+        stopCoordinating(where: isConcerned, &store, &context)
+    }
+
+    /// Commands on these keys may be forwarded from now on. Their new coordinator would not see a
+    /// write that this node has yet to replicate, so that write's connection waits for it.
+    mutating func stopCoordinating(
+        where isConcerned: (Position) -> Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        interruptReads(where: { isConcerned($0.key.position) }, &store, &context)
+        interruptQueues(where: isConcerned, &store, &context)
+        for write in writes.unanswered
+        where isConcerned(write.key.position) && !context.routing.replicas(of: write.key).isHeldHere
+        {
+            if case .client = write.source { ownWrites.insert(write) }
+        }
+        restart(&store, &context)
+    }
+
+    /// Releases the connections whose writes have been answered. Called every tick.
+    mutating func reviewOwnWrites(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        guard !ownWrites.isEmpty else { return }
+        ownWrites.formIntersection(writes.unanswered)
+        wake(.ownWrite, &store, &context)
+    }
+}

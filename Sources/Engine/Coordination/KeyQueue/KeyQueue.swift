@@ -1,0 +1,99 @@
+internal import MartletRecords
+
+typealias QueueID = PoolID<KeyQueue>
+typealias LaneID = PoolID<Lane>
+typealias EntryID = PoolID<QueueEntry>
+
+/// The commands on one key that have not run yet. It is the only place where a command waits, and
+/// the only thing that keeps commands in order.
+///
+/// **The passing rule.** A command never passes one of its own connection, and never waits for one
+/// of another connection. So the queue has a FIFO `Lane` for each connection, and only the head of
+/// a lane runs. Lanes that need the same load, read or overwrite share it, and resume in order.
+///
+/// A command leaves the queue when it is evaluated, so pipelined writes do not wait for each
+/// other's acknowledgements. A key on which nothing waits has no queue.
+struct KeyQueue: Sendable {
+    /// What the lanes in `waiting` wait for. Every transition is from or to `idle`.
+    enum State: Equatable, Sendable {
+        case idle
+        /// The store is reading the object or its hints, or repairing its record.
+        case loading(WaiterToken)
+        /// A quorum read with this ID is in flight.
+        case reading(UInt64)
+        /// Another coordinator's write has arrived during a local overwrite. Until the replicas
+        /// have responded, it is unknown which of the two values a command should see.
+        case awaitingOverwrite
+    }
+
+    var key: ObjectKey
+    var state = State.idle
+    var waiting = PoolList<Lane>()
+    var laneCount = 0
+}
+
+/// The commands of one connection in a `KeyQueue`, in order of arrival.
+struct Lane: Sendable {
+    /// What the head waits for.
+    enum Wait: Equatable, Sendable {
+        /// The lane is running.
+        case nothing
+        /// The end of the queue's `state`.
+        case key
+        /// The same, and the read in flight serves the commands up to this sequence number.
+        case read(through: UInt64)
+        /// The responses to `batch`.
+        case forwardedBatch
+        case line(Line)
+
+        var isForKey: Bool {
+            switch self {
+            case .key, .read: true
+            case .nothing, .forwardedBatch, .line: false
+            }
+        }
+    }
+
+    let queue: QueueID
+    let source: RequestSource
+    var commands = PoolList<QueueEntry>()
+    var wait = Wait.nothing
+    /// Commands up to this sequence number are *cleared*: they have passed the epoch gate, held
+    /// writes and their slot's transaction. Waiting in a `Line` revokes that.
+    var clearedThrough: UInt64 = 0
+    var batch = ForwardedBatch()
+}
+
+/// A condition outside the key that lanes wait for, first come first served.
+enum Line: Hashable, Sendable {
+    case epochGate
+    /// The members are deciding whether an empty cluster's partitions are reassigned.
+    case heldWrites
+    case transaction(slot: UInt16)
+    /// A later pass of the event loop, or the disk's write backlog: see `HeavyWork`.
+    case nextPass, disk
+    /// The connection's last write, which this node made before it ceased to be a primary.
+    case ownWrite
+    /// The end of the topology change that has interrupted the lane.
+    case restart
+}
+
+struct QueueEntry: Sendable {
+    var command: PendingCommand
+    let lane: LaneID
+    /// When `KeyQueues.takeDueTimers` reports it; .max once it has.
+    var timerNs: UInt64
+    /// The ID of its `ForwardRequest`; 0 if it was never forwarded.
+    var forward: UInt64 = 0
+}
+
+/// A request that has no reply yet.
+struct PendingCommand: Sendable {
+    var request: Request
+    /// The timeout counts from here.
+    var arrivedNs: UInt64
+    /// Its place in the shard's order of arrival, from 1.
+    var sequence: UInt64
+
+    var deadlineNs: UInt64 { arrivedNs + UInt64(request.consistency.timeoutMs) * 1_000_000 }
+}

@@ -1,0 +1,120 @@
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRecords
+
+/// What Coordination's `WaiterToken`s stand for while the store loads an object.
+///
+/// A peer's request carries the rest of its sender's timeout. If the load takes longer, the request
+/// is refused as `late`: a replica behind its disk would otherwise serve only requests that have
+/// timed out already. The coordinator counts that as a failed replica, and keeps a hint.
+struct StoreWaiters: Sendable {
+    enum Work: Sendable {
+        /// Its commands have their own timers.
+        case queue(QueueID)
+        /// - Parameter overwriter: the node that wants to know what the write does not supersede.
+        case write(
+            LinkID, id: UInt64, wantsDurability: Bool, record: [UInt8], overwriter: NodeNumber?)
+        case check(LinkID, id: UInt64, fingerprint: UInt64)
+        indirect case supersede(IncompleteOverwrite)
+
+        var isCheck: Bool { if case .check = self { true } else { false } }
+    }
+
+    struct Waiter: InFlight {
+        let work: Work
+        let sinceNs: UInt64
+        let deadlineNs: UInt64
+        fileprivate var load: UInt64 = 0
+    }
+
+    private var waiters = FlightTable<Waiter>()
+    /// The first deadline of each load. Looked up and never iterated.
+    private var wakesNs: [UInt64: UInt64] = [:]
+    private var deadlines = DeadlineWheel(tickMs: ShardContext.tickMs)
+    /// Overwrites that wait here, and the reads attached to them.
+    private(set) var commandCount = 0
+
+    subscript(token: WaiterToken) -> Waiter? {
+        token.owner == .coordination ? waiters[token.number] : nil
+    }
+
+    /// Registers work that holds `bytes`; `enqueue` gives its waiter to the store and returns the
+    /// number of the load. Returns nil if the store has no room.
+    mutating func add(
+        _ work: Work, bytes: Int, deadlineNs: UInt64 = .max, nowNs: UInt64,
+        enqueue: (LoadWaiter) -> UInt64?
+    ) -> WaiterToken? {
+        if case .supersede(let overwrite) = work { commandCount += overwrite.round.commandCount }
+        let number = waiters.insert(Waiter(work: work, sinceNs: nowNs, deadlineNs: deadlineNs))
+        let token = WaiterToken(owner: .coordination, number: number)
+        var waiter = LoadWaiter(token: token, bytes: bytes, awaitsRepair: true, sinceNs: nowNs)
+        // Two replicas that repair their copies from each other must not wait for each other.
+        if case .check(_, let id, _) = work, BackgroundRequestKind(of: id) != nil {
+            waiter.awaitsRepair = false
+        }
+        guard let load = enqueue(waiter) else {
+            _ = remove(token)
+            return nil
+        }
+        _ = waiters.update(number) { $0.load = load }
+        if deadlineNs < .max, deadlineNs < wakesNs[load] ?? .max {
+            wake(load, atNs: deadlineNs, nowNs: nowNs)
+        }
+        return token
+    }
+
+    private mutating func wake(_ load: UInt64, atNs: UInt64, nowNs: UInt64) {
+        wakesNs[load] = atNs
+        deadlines.schedule(load, atNs: atNs, nowNs: nowNs)
+    }
+
+    /// Takes a waiter whose load has ended.
+    mutating func take(_ token: WaiterToken) -> Waiter {
+        let waiter = remove(token)
+        if !wakesNs.isEmpty { wakesNs[waiter.load] = nil }
+        return waiter
+    }
+
+    private mutating func remove(_ token: WaiterToken) -> Waiter {
+        guard token.owner == .coordination, let waiter = waiters.remove(token.number) else {
+            fatalError("the store has reported a waiter twice, or to the wrong owner")
+        }
+        if case .supersede(let overwrite) = waiter.work {
+            commandCount -= overwrite.round.commandCount
+        }
+        return waiter
+    }
+
+    /// False once the disk has responded, and the waiter only awaits a repair or its report.
+    func isLoading(_ token: WaiterToken, _ store: inout ReplicaStore) -> Bool {
+        self[token].map { store.loads.isAwaited($0.load) } ?? false
+    }
+
+    /// Withdraws a waiter. One that is past the disk is still reported, and must then be ignored.
+    mutating func cancel(_ token: WaiterToken, _ store: inout ReplicaStore) {
+        guard let load = self[token]?.load else { fatalError("the waiter has ended already") }
+        for cancelled in store.loads.cancel(load, where: { $0 == token }) {
+            _ = remove(cancelled.token)
+        }
+    }
+
+    /// Takes the waiters that have timed out. Their loads go on.
+    mutating func takeLate(nowNs: UInt64, _ store: inout ReplicaStore) -> [Waiter] {
+        guard !wakesNs.isEmpty else { return [] }
+        var late: [Waiter] = []
+        for load in deadlines.advance(toNs: nowNs) {
+            // The load has ended.
+            guard var wakeNs = wakesNs.removeValue(forKey: load) else { continue }
+            // Otherwise the deadline lay beyond the wheel.
+            if wakeNs <= nowNs {
+                let due = store.loads.cancel(load) { self[$0]?.deadlineNs ?? .max <= nowNs }
+                late += due.map { remove($0.token) }
+                wakeNs =
+                    store.loads.waiters(of: load).compactMap { self[$0.token]?.deadlineNs }.min()
+                    ?? .max
+            }
+            if wakeNs < .max, store.loads.isAwaited(load) { wake(load, atNs: wakeNs, nowNs: nowNs) }
+        }
+        return late
+    }
+}

@@ -1,0 +1,155 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletRecords
+
+/// Work that waits for the hint store.
+enum HintRequest: InFlight {
+    case peerHint(LinkID, id: UInt64)
+    case ownHint(write: UInt64)
+    /// A quorum read asks this node as a fallback.
+    case check(LinkID, id: UInt64, fingerprint: UInt64)
+    /// Commands that this node coordinates as a fallback.
+    case fallback(load: UInt64)
+}
+
+/// Requests of other coordinators.
+extension Coordination {
+    @inline(__always)
+    mutating func serve(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        if case .write(
+            let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered) =
+            message
+        {
+            // What lies beside the write here may have been purged long ago.
+            let reports =
+                wantsUncovered
+                && !context.confirmation.mayBeBehindPurge(
+                    context.routing.partition(of: ObjectKey(key)))
+            let event = StoreWaiters.Work.write(
+                link, id: id, wantsDurability: wantsDurability, record: record,
+                overwriter: reports ? node : nil)
+            serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
+        } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
+            guard timeoutMs > 0 else { return context.dropLate(id, link) }
+            serve(
+                .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
+                timeoutMs, link: link, &store, &context)
+        } else if case .forward(let id, let consistency, let arguments) = message {
+            receiveForwarded(id, consistency, arguments, link: link, header, &store, &context)
+        } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
+            message
+        {
+            let key = ObjectKey(name)
+            guard context.accepts(header, about: key) else {
+                return context.refuse(id, .epoch, link)
+            }
+            guard target != context.routing.node,
+                context.routing.replicas(of: key).holderPlace(of: target) != nil
+            else { return context.refuse(id, .notReplica, link) }
+            let receipt = HintTask.Receipt(
+                token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,
+                isLocalWrite: false)
+            store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
+        } else if case .epochWanted(let id) = message {
+            context.effects.append(
+                .answer(link, .epochTold(id: id, epoch: context.routing.epoch), after: .none))
+        }
+    }
+
+    /// Serves a write or a check, after loading the object if need be.
+    private mutating func serve(
+        _ event: StoreWaiters.Work, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
+        _ timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        if injected(.fencesByNode), header.epoch < context.routing.epoch {
+            return context.refuse(id, .epoch, link)
+        }
+        guard context.accepts(header, about: key) else { return context.refuse(id, .epoch, link) }
+        let replicas = context.routing.replicas(of: key)
+        // A node that is no primary answers from hints, unless the sender's topology makes it one.
+        let isCopy =
+            replicas.isHeldHere || replicas.isCompanionLeaving
+            || header.epoch > context.routing.epoch
+        guard replicas.isStoredHere && (isCopy || !event.isCheck) else {
+            guard case .check(_, _, let fingerprint) = event, BackgroundRequestKind(of: id) == nil
+            else { return context.refuse(id, .notReplica, link) }
+            return store.hints.carryOut(
+                .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context)
+        }
+        if replicas.isUnverified, event.isCheck,
+            let refusal = ReplicaService.refusal(ofCheck: id, replicas, &context)
+        {
+            return context.refuse(id, refusal, link)
+        }
+        if let handle = store.find(key, &context) { return serve(event, handle, &store, &context) }
+        guard timeoutMs > 0 else { return context.dropLate(id, link) }
+        let deadlineNs = context.deadlineNs(timeoutMs: timeoutMs)
+        let bytes = if case .write(_, _, _, let record, _) = event { record.count } else { 0 }
+        let token = storeWaiters.add(
+            event, bytes: bytes, deadlineNs: deadlineNs, nowNs: context.now.monotonicNs
+        ) { store.load(key, cells: .headOnly, for: $0, from: .peer(link), &context) }
+        if token == nil { context.refuse(id, .overloaded, link) }
+    }
+
+    /// Serves a write or a check whose object is in memory.
+    mutating func serve(
+        _ work: StoreWaiters.Work, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        context.pacer.notePeerRequest()
+        switch work {
+        case .write(let link, let id, let wantsDurability, let record, let overwriter):
+            ReplicaService.takeWrite(
+                id, record, handle: handle, wantsDurability: wantsDurability,
+                overwriter: overwriter, link: link, &store, &context)
+        case .check(let link, let id, let fingerprint):
+            ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
+        case .queue, .supersede: fatalError("it is no peer's request")
+        }
+    }
+
+    // MARK: Hints
+
+    mutating func token(for request: HintRequest) -> WaiterToken {
+        WaiterToken(owner: .coordination, number: hintRequests.insert(request))
+    }
+
+    mutating func finishHintTask(
+        _ token: WaiterToken, _ outcome: HintOutcome, _ context: inout ShardContext
+    ) {
+        switch (hintRequests.remove(token.number), outcome) {
+        case (.peerHint(let link, let id), .stored(let isDurable)):
+            context.effects.append(
+                .answer(link, .wrote(id: id, isDurable: isDurable), after: .none))
+        case (.peerHint(let link, let id), .refused(let refusal)),
+            (.check(let link, let id, _), .refused(let refusal)):
+            context.refuse(id, PeerMessage.Refusal(refusal), link)
+        case (.check(let link, let id, let fingerprint), .read(let hints)):
+            context.counters.replicaReads += 1
+            let object = hints.merged(&context)
+            let hold = Hold(batch: hints.batch, isDurable: context.settings.acknowledgesDurable)
+            let answer =
+                object.fingerprint == fingerprint
+                ? PeerMessage.same(id: id)
+                : .differs(id: id, record: object.isUnknown ? [] : object.encoded())
+            context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
+        case (.ownHint(let write), .stored(let isDurable)):
+            notices.post(.ownHintStored(write: write, isDurable: isDurable), &context)
+        case (.ownHint(let write), .refused):
+            notices.post(.ownHintRefused(write: write), &context)
+        case (.fallback(let load), .read):
+            notices.post(.hintsLoaded(load: load, isRefused: false), &context)
+        case (.fallback(let load), .refused):
+            notices.post(.hintsLoaded(load: load, isRefused: true), &context)
+        case (nil, _), (.peerHint, .read), (.ownHint, .read), (.check, .stored),
+            (.fallback, .stored):
+            fatalError("the hint store has reported something that was not asked for")
+        }
+    }
+}

@@ -1,0 +1,188 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// The path of a write: `write` applies it to the local copy, `replicate` sends it to the other
+/// replicas, `noteWritten` counts their acknowledgements, and `answer` replies at the w-th.
+///
+/// Failed replicas are handled in `Coordination+WriteRecovery.swift`, and replicas that knew more
+/// than the coordinator in `Coordination+Overwrite.swift`.
+extension Coordination {
+    mutating func write(
+        _ mutation: ObjectMutation, _ reply: Reply, for command: PendingCommand,
+        _ handle: CacheHandle, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let unreached = context.routing.unreachedPlaces(of: replicas)
+        guard !rejectWrite(command.request, replicas, unreached, &context) else { return }
+        context.counters.writes += 1
+        if store.isFallbackCopy(handle) { context.counters.fallbackWrites += 1 }
+        let (record, dot) = store.apply(mutation, to: handle, &context)
+        var reply = reply
+        if case .dynamo(_, let seen) = mutation {
+            let exceptionsMax = context.settings.tokenExceptionsMax
+            reply = .bulk(
+                store.withEntry(handle) {
+                    Evaluator.token(of: &$0, seen: seen, dot, exceptionsMax: exceptionsMax)
+                })
+        }
+        let bounded = command.request.consistency.bounded(by: replicas.primaries)
+        if replicas.holders == 1, replicas.isHeldHere {
+            let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
+            if isDurable { context.syncSoon() }
+            var hold = Hold(batch: context.batches.open, isDurable: isDurable)
+            if injected(.countsOwnEarly) { hold = .none }
+            return respond(to: command.request.origin, reply, after: hold, &context)
+        }
+        var wantsReports =
+            mutation.isOverwrite && replicas.isHeldHere
+            && !command.request.hasSeenAll(replicas, unreached)
+        if injected(.ignoresUncovered) { wantsReports = false }
+        var succession = replicas.succession { command.request.writeRequirement(among: $0) }
+        if injected(.countsOverUnion) { succession = nil }
+        if injected(.writesToFormerOnly), let absent = succession?.absent {
+            succession?.absentFromOther = absent
+        }
+        let round = WriteRound(
+            quorum: WriteQuorum(
+                primaries: replicas.holders,
+                requirement: command.request.writeRequirement(among: replicas.primaries), succession
+            ), replicas: replicas,
+            recipients: WriteRound.Recipients(
+                origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs,
+                handle: wantsReports && 2 * bounded.w > replicas.primaries ? handle : nil),
+            key: command.request.key, record: record,
+            deadlineNs: context.atLeastATick(command.deadlineNs), wantsReports: wantsReports,
+            order: context.counters.writes, replay: WriteRound.Replay(command, beside: writes.bytes)
+        )
+        replicate(consume round, of: handle, unreached, &store, &context)
+    }
+
+    /// - Parameter handle: the entry that a command has just written; nil for a second round.
+    mutating func replicate(
+        _ round: consuming WriteRound, of handle: CacheHandle?, _ unreached: PlaceSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (replicas, key, record) = (round.replicas, PeerKey(round.key), round.record)
+        let (deadlineNs, wantsReports) = (round.deadlineNs, round.wantsReports)
+        let (wantsDurability, pins) = (round.quorum.wantsDurability, round.recipients.handle != nil)
+        let isDurable = context.settings.acknowledgesDurable || wantsDurability
+        if isDurable { context.syncSoon() }
+        let id = writes.insert(consume round)
+        if let handle { lastWrites.note(id, of: handle, isAwaited: pins, &store) }
+        writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
+        // A primary's messages wait for its batch. A fallback's need not: it never continues from a
+        // dot that it may forget.
+        var hold = Hold.none
+        if replicas.isHeldHere {
+            hold = Hold(batch: context.batches.open, isDurable: false)
+            writes.localWrites.append(id, batch: hold.batch, isDurable: isDurable)
+        }
+        let timeoutMs = context.remainingMs(until: deadlineNs)
+        for place in 0..<replicas.holders where place != replicas.own && !unreached.contains(place)
+        {
+            // A joining replica has nothing to report that the primaries lack.
+            let message = PeerMessage.write(
+                id: id, key: key, wantsDurability: wantsDurability, record: record,
+                patienceMs: timeoutMs, wantsUncovered: wantsReports && place < replicas.primaries)
+            context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
+        }
+        if injected(.countsOwnEarly), replicas.isHeldHere {
+            noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
+        }
+        guard !unreached.isEmpty else { return }
+        for place in 0..<replicas.holders where unreached.contains(place) {
+            replace(place, of: id, &store, &context)
+        }
+    }
+
+    /// More batches are written or durable, so this node's own copies count.
+    mutating func noteStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        while let (id, isDurable) = writes.localWrites.popSafe(
+            written: context.batches.written, durable: context.batches.durable)
+        {
+            noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
+        }
+    }
+
+    /// A replica has stored the write.
+    mutating func noteWritten(
+        _ id: UInt64, by node: NodeNumber, isDurable: Bool, hasReported: Bool = false,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let isPlain = !hasReported && node != context.routing.node
+        updateWrite(id, &store, &context) { round in
+            guard let place = round.place(of: node) else { return .none }
+            if isPlain, place < round.replicas.primaries, round.quorum.isPending(place) {
+                round.plainAcknowledgements += 1
+            }
+            return round.quorum.apply(.stored(by: place, isDurable: isDurable))
+        }
+    }
+
+    /// Applies an event to the round's quorum, and answers the client if that decides it.
+    @inline(__always)
+    mutating func updateWrite(
+        _ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext,
+        _ apply: (inout WriteRound) -> WriteQuorum.Effect
+    ) {
+        let progress = writes.rounds.update(id) { round in
+            let outcome = apply(&round)
+            if outcome == .acknowledge, !round.reports.isEmpty { round.isHeld = true }
+            return (outcome, round.isHeld, round.quorum.isSettled)
+        }
+        // A late response.
+        guard let (outcome, isHeld, isSettled) = progress else { return }
+        if isHeld {
+            reviewReports(of: id, mayWait: !isSettled, &store, &context)
+        } else if outcome != .none {
+            answer(id, outcome, &store, &context)
+        } else if isSettled {
+            writes.lingeringCount -= 1
+            writes.remove(id)
+        }
+    }
+
+    /// Replies to the write and its attached reads. The round stays while replicas are pending.
+    ///
+    /// - Parameter outcome: `.none` if a second round replies instead.
+    mutating func answer(
+        _ id: UInt64, _ outcome: WriteQuorum.Effect, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let taken = writes.rounds.update(id) { round in
+            defer { round.recipients.reads = [] }
+            return (round.recipients, round.quorum.isSettled)
+        }
+        guard let (recipients, isSettled) = taken else { fatalError("the write has ended") }
+        writes.commandCount -= 1 + recipients.reads.count
+        var outcome = outcome
+        if injected(.acknowledgesAtDeadline), case .reject = outcome { outcome = .acknowledge }
+        switch outcome {
+        case .none: break
+        case .acknowledge:
+            respond(to: recipients.origin, recipients.reply, &context)
+            for read in recipients.reads {
+                respond(to: read.command.request.origin, read.reply, &context)
+            }
+        case .reject(let shortfall): reject(recipients, shortfall, &context)
+        }
+        if let handle = recipients.handle { endOverwrite(id, handle, &store, &context) }
+        if isSettled {
+            writes.remove(id)
+        } else if writes.lingeringCount < context.settings.lingeringMax,
+            writes.bytes <= limits.bytes / 2
+        {
+            writes.lingeringCount += 1
+        } else {
+            // A stalled replica must not fill the memory until its writes time out.
+            keepHints(of: writes.remove(id), &context)
+        }
+    }
+}

@@ -1,0 +1,182 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// Writes whose replicas fail: sloppy quorums, hints, timeouts and topology changes.
+extension Coordination {
+    /// - Parameter isNoReplica: the node says that it does not hold the key.
+    mutating func failWrite(
+        _ id: UInt64, at node: NodeNumber, isNoReplica: Bool = false, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        // A late response.
+        guard let round = writes.rounds[id], let place = round.place(of: node) else { return }
+        guard isNoReplica, round.replicas.primaries..<round.replicas.holders ~= place else {
+            return replace(place, of: id, &store, &context)
+        }
+        // It knows that nobody reads from it any more, or it has yet to join and be verified.
+        updateWrite(id, &store, &context) { $0.quorum.apply(.stored(by: place, isDurable: true)) }
+    }
+
+    /// Asks the next fallback to keep a hint for a failed replica. This node keeps it if the client
+    /// has its reply, or no fallback is left.
+    mutating func replace(
+        _ place: Int, of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        // It has responded or failed before.
+        guard let round = writes.rounds[id], round.quorum.isPending(place) else { return }
+        let (target, own) = (round.replica(at: place).target, context.routing.node)
+        let newPlace = round.replicas.holders + round.fallbacks.count
+        let unused = round.replicas.fallbacks.filter { round.place(of: $0) == nil }
+        // A coordinating fallback comes first, so that it always stores its own write.
+        let fallback = unused.contains(own) ? own : unused.first { context.routing.canReach($0) }
+        if let fallback, !round.quorum.isDecided, newPlace < PlaceSet.placesMax {
+            context.counters.sloppyWrites += 1
+            var replaced = round.replicas.holderPlace(of: target) ?? place
+            if injected(.countsStandInsForAll) { replaced = newPlace }
+            _ = writes.rounds.update(id) { round in
+                round.fallbacks.append((fallback, target))
+                round.quorum.add(fallback: newPlace, for: replaced)
+            }
+            let wantsDurability = round.quorum.wantsDurability
+            if fallback == own {
+                notices.post(round.hint(for: target, counting: (id, wantsDurability)), &context)
+            } else {
+                let hint = PeerMessage.hint(
+                    id: id, target: target, key: PeerKey(round.key),
+                    wantsDurability: wantsDurability, record: round.record)
+                context.send(
+                    hint, to: fallback, about: round.replicas, after: context.batches.holdForStores)
+            }
+        } else {
+            var keepsHint = true
+            if injected(.keepsNothingAfterAnswer) { keepsHint = false }
+            if keepsHint { notices.post(round.hint(for: target), &context) }
+        }
+        updateWrite(id, &store, &context) { $0.quorum.apply(.failed(place)) }
+    }
+
+    /// Keeps a hint here for each replica that has not responded.
+    mutating func keepHints(
+        of round: WriteRound, hasTimedOut: Bool = false, _ context: inout ShardContext
+    ) {
+        if injected(.keepsNothingAtDeadline), hasTimedOut { return }
+        for place in 0..<PlaceSet.placesMax where round.quorum.isPending(place) {
+            let (node, target) = round.replica(at: place)
+            guard node != context.routing.node else { continue }
+            if hasTimedOut { context.noteTimeout(of: node) }
+            notices.post(round.hint(for: target), &context)
+        }
+    }
+
+    mutating func wakeWrite(
+        _ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let round = writes.rounds[id] else { fatalError("the write has ended") }
+        let nowNs = context.now.monotonicNs
+        if nowNs >= round.deadlineNs {
+            keepHints(of: round, hasTimedOut: true, &context)
+            updateWrite(id, &store, &context) { $0.quorum.apply(.deadlinePassed) }
+        } else if round.isHeld, nowNs >= round.heldUntilNs {
+            writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
+            reviewReports(of: id, mayWait: false, &store, &context)
+        } else {
+            // The deadline lay beyond the wheel.
+            writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
+        }
+    }
+
+    mutating func reject(
+        _ recipients: WriteRound.Recipients, _ shortfall: WriteQuorum.Shortfall,
+        _ context: inout ShardContext
+    ) {
+        let reads = recipients.reads.map(\.command).map {
+            ($0.request.origin, $0.arrivedNs, $0.request.operation.kind != .read)
+        }
+        for (origin, arrivedNs, mayHaveRun) in [(recipients.origin, recipients.arrivedNs, true)]
+            + reads
+        {
+            let reply = CoordinationError.noQuorum(
+                shortfall.stored, of: shortfall.required,
+                arePrimaries: shortfall.kind == .primaries,
+                ns: context.now.monotonicNs - arrivedNs, mayHaveRun: mayHaveRun)
+            rejectForQuorum(origin, reply, &context)
+        }
+    }
+
+    // MARK: Topology changes
+
+    /// Ends the writes that the change concerns.
+    mutating func interruptWrites(
+        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        var unanswered: [WriteRound] = []
+        for id in writes.rounds.ids
+        where writes.rounds.look(id, { $0.map { change.concerns($0.replicas) } ?? false }) {
+            let round = writes.remove(id)
+            if !change.isFlush { backlog.items.append(.interrupted(round)) }
+            guard !round.isAnswered else {
+                writes.lingeringCount -= 1
+                continue
+            }
+            writes.commandCount -= round.commandCount
+            if let handle = round.recipients.handle { endOverwrite(id, handle, &store, &context) }
+            unanswered.append(round)
+        }
+        unanswered.sort { $0.order < $1.order }
+        let areLast = change.isFlush ? unanswered.areLast(by: context.routing.node, in: &store) : []
+        for (index, round) in unanswered.enumerated() {
+            undo(round, isDropped: change.isFlush && areLast[index], &context)
+        }
+    }
+
+    /// A write that a flush has dropped everywhere runs again; any other has an unknown outcome.
+    /// The attached reads run again in both cases.
+    mutating func undo(_ round: WriteRound, isDropped: Bool, _ context: inout ShardContext) {
+        undone += round.recipients.reads.map(\.command)
+        guard isDropped, let command = round.command else {
+            return respond(to: round.recipients.origin, CoordinationError.abandoned, &context)
+        }
+        repeated.insert(command.request.origin)
+        undone.append(command)
+    }
+}
+
+extension WriteRound {
+    fileprivate func hint(
+        for target: NodeNumber, counting write: (id: UInt64, wantsDurability: Bool)? = nil
+    ) -> Coordination.Notice { .keepHint(key, record: record, target: target, write: write) }
+}
+
+extension [WriteRound] {
+    /// For each of these unanswered writes, in their order: whether no later write of its key by
+    /// `node` has been answered. Only those may be repeated after a flush; others would take effect
+    /// after a command that followed them.
+    fileprivate func areLast(by node: NodeNumber, in store: inout ReplicaStore) -> [Bool] {
+        // By key: the dot that the next write backwards must have.
+        var expected: [ObjectKey: Dot] = [:]
+        let backwards = reversed().map { write in
+            guard let dot = (try? Object(decoding: write.record))?.latestDot(of: node) else {
+                return true
+            }
+            let latest =
+                expected[write.key]
+                ?? store.peek(write.key).flatMap {
+                    store.copy(of: $0).latestDot(of: node)
+                }
+            guard latest.map({ $0.actor != dot.actor || $0.counter <= dot.counter }) ?? true else {
+                return false
+            }
+            expected[write.key] = Dot(actor: dot.actor, counter: Swift.max(dot.counter, 2) - 1)
+            return true
+        }
+        return backwards.reversed()
+    }
+}

@@ -1,0 +1,99 @@
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletReplication
+
+/// Each peer's latency and outstanding requests, for one kind of request. They decide which replica
+/// is asked, and when a request is hedged.
+struct PeerLatencies: Sendable {
+    /// When to ask again after the hedging budget has denied a request.
+    static let hedgeRetryNs: UInt64 = 2_000_000
+
+    /// By node number.
+    private var paces: [ReplicaPace] = []
+
+    /// A connection to `node` was opened: from now on it may be asked.
+    mutating func add(_ node: NodeNumber) {
+        while paces.count <= Int(node.rawValue) { paces.append(ReplicaPace()) }
+    }
+
+    func slowNs(of node: NodeNumber) -> UInt64 { paces[Int(node.rawValue)].lateNs }
+
+    /// Returns after how many ns the response counts as slow.
+    mutating func noteRequest(to node: NodeNumber, nowNs: UInt64) -> UInt64 {
+        let index = Int(node.rawValue)
+        paces[index].noteAsked(nowNs: nowNs)
+        return paces[index].lateNs
+    }
+
+    /// - Parameter askedNs: nil if the request has failed, or its time is unknown.
+    mutating func noteResponse(_ node: NodeNumber, askedNs: UInt64?, nowNs: UInt64) {
+        paces[Int(node.rawValue)].noteAnswered(
+            afterNs: askedNs.map { nowNs - min(nowNs, $0) }, nowNs: nowNs)
+    }
+
+    /// A request has ended without the node's response.
+    mutating func noteNoResponse(_ node: NodeNumber, askedNs: UInt64, nowNs: UInt64) {
+        paces[Int(node.rawValue)].noteUnanswered(
+            afterNs: nowNs - min(nowNs, askedNs), nowNs: nowNs)
+    }
+
+    /// The last primary in `order`, if it has been avoided for so long that it may have recovered.
+    @inline(__always)
+    func placeToProbe(in order: PlaceList, of replicas: ReplicaSet, nowNs: UInt64) -> Int? {
+        guard order.count > 1, case let last = order[order.count - 1], last < replicas.primaries
+        else { return nil }
+        let pace = paces[Int(replicas.nodes[last].rawValue)]
+        let best = Int(replicas.nodes[order[0]].rawValue)
+        return pace.isStale(nowNs: nowNs)
+            && pace.cost(nowNs: nowNs) > 2 * paces[best].cost(nowNs: nowNs) ? last : nil
+    }
+
+    // MARK: Whom to ask
+
+    /// More than any cost that times and counts make.
+    private static let suspectCost: UInt64 = 1 << 61
+
+    /// The other primaries in the order in which they are asked: cheap ones first, suspected ones
+    /// last, those that cannot be reached not at all. A replica that is not twice as dear as the
+    /// cheapest is as good: so load stays spread while nothing is wrong.
+    ///
+    /// - Parameter start: the place to begin with where all are equal.
+    /// - Parameter doesFade: a peer is heard of only when it is chosen: what is known fades.
+    func order(
+        of replicas: ReplicaSet, from start: Int, doesFade: Bool, _ context: inout ShardContext
+    ) -> PlaceList {
+        let (count, nowNs) = (replicas.primaries, context.now.monotonicNs)
+        var costs = InlineArray<16, UInt64>(repeating: .max)
+        for place in 0..<count where place != replicas.own {
+            let node = replicas.nodes[place]
+            guard context.routing.canReach(node) else { continue }
+            let index = Int(node.rawValue)
+            let cost =
+                doesFade ? paces[index].fadingCost(nowNs: nowNs) : paces[index].cost(nowNs: nowNs)
+            costs[place] =
+                (context.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
+        }
+        var list = PlaceList()
+        if count == 3, let own = replicas.own, own < 3 {
+            // The usual case by itself: two others.
+            var (one, other) = (start % 3, (start + 1) % 3)
+            if one == own { (one, other) = (other, 3 - own - other) }
+            if other == own { other = 3 - own - one }
+            if costs[other] < .max, costs[one] > 2 * costs[other] { swap(&one, &other) }
+            if costs[one] < .max { list.append(one) }
+            if costs[other] < .max { list.append(other) }
+            return list
+        }
+        while true {
+            var least = UInt64.max
+            for place in 0..<count { least = min(least, costs[place]) }
+            guard least < .max else { return list }
+            var place = start % count
+            while costs[place] == .max || costs[place] > 2 * least {
+                place = place + 1 < count ? place + 1 : 0
+            }
+            list.append(place)
+            costs[place] = .max
+        }
+    }
+}

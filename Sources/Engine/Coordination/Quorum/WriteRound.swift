@@ -1,0 +1,160 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// A local write on its way to the other replicas. It lives until each of them has responded or
+/// has been given a hint.
+struct WriteRound: InFlight {
+    /// What a replica holds after merging an overwrite that did not supersede everything.
+    struct Report: Sendable {
+        let object: Object
+        let record: [UInt8]
+        let wasKnown: Bool
+    }
+
+    /// Who is answered when the write is decided.
+    struct Recipients: Sendable {
+        let origin: Request.Origin
+        let reply: Reply
+        let arrivedNs: UInt64
+        /// Reads that show the write, and succeed or fail with it.
+        var reads: [(command: PendingCommand, reply: Reply)] = []
+        /// The entry that an overwrite pins, while commands may have to wait for its outcome.
+        var handle: CacheHandle?
+    }
+
+    /// What is needed to run the command again after a flush.
+    struct Replay: Sendable {
+        /// Values are kept beside their records up to this total: one of the largest.
+        static let bytesMax = 16 << 20
+
+        let operation: Operation
+        let consistency: Consistency
+        let beginByNs: UInt64
+        let sequence: UInt64
+
+        /// - Parameter writeBytes: of the writes in flight.
+        @inline(__always)
+        init?(_ command: PendingCommand, beside writeBytes: Int) {
+            if writeBytes + command.request.operation.payloadSize > Self.bytesMax { return nil }
+            if case .transaction = command.request.origin { return nil }
+            (operation, consistency) = (command.request.operation, command.request.consistency)
+            (beginByNs, sequence) = (command.request.beginByNs, command.sequence)
+        }
+    }
+
+    var quorum: WriteQuorum
+    let replicas: ReplicaSet
+    var recipients: Recipients
+    let key: ObjectKey
+    let record: [UInt8]
+    let deadlineNs: UInt64
+    /// Whether replicas report what it does not supersede.
+    let wantsReports: Bool
+    /// Greater for a later write.
+    let order: UInt64
+    let replay: Replay?
+    /// Other primaries that have acknowledged it with nothing to report.
+    var plainAcknowledgements = 0
+    var reports: [Report] = []
+    /// It has its quorum, but the reply depends on the reports.
+    var isHeld = false
+    /// Until when a held write waits for more responses; 0 if it does not.
+    var heldUntilNs: UInt64 = 0
+    /// Fallbacks that were asked to keep a hint. Their places follow those of the holders.
+    var fallbacks: [(node: NodeNumber, target: NodeNumber)] = []
+
+    var startedNs: UInt64 { recipients.arrivedNs }
+    var isAnswered: Bool { quorum.isDecided && !isHeld }
+    var commandCount: Int { 1 + recipients.reads.count }
+
+    /// Nil if it is no longer known.
+    var command: PendingCommand? {
+        guard let replay else { return nil }
+        var request = Request(
+            origin: recipients.origin, key: key, operation: replay.operation,
+            consistency: replay.consistency)
+        request.beginByNs = replay.beginByNs
+        return PendingCommand(request: request, arrivedNs: startedNs, sequence: replay.sequence)
+    }
+
+    /// Where the quorum counts `node`.
+    func place(of node: NodeNumber) -> Int? {
+        replicas.holderPlace(of: node)
+            ?? fallbacks.firstIndex { $0.node == node }.map { replicas.holders + $0 }
+    }
+
+    /// The node at `place`, and the holder that it is or keeps a hint for.
+    func replica(at place: Int) -> (node: NodeNumber, target: NodeNumber) {
+        place < replicas.holders
+            ? (replicas.nodes[place], replicas.nodes[place]) : fallbacks[place - replicas.holders]
+    }
+
+    func awaits(_ node: NodeNumber) -> Bool { place(of: node).map(quorum.isPending) ?? false }
+
+    /// What the overwrite has yet to supersede, by the reports.
+    ///
+    /// A reported value may be a later write, unless it was acknowledged before the overwrite. Then
+    /// a majority held it. `isUncertain` means that this depends on replicas yet to respond.
+    func findings(by coordinator: NodeNumber) -> (
+        rest: Overwrite.Rest, isUncertain: Bool, leavesValue: Bool
+    ) {
+        var (rest, isUncertain) = (Overwrite.Rest(), false)
+        guard let written = try? Object(decoding: record),
+            let overwrite = Overwrite(leaving: written, by: coordinator)
+        else { return (rest, false, false) }
+        let majority = replicas.primaries / 2 + 1
+        let rests = reports.map { overwrite.rest(in: $0.object, wasKnown: $0.wasKnown) }
+        for one in rests {
+            rest.others += one.others
+            for mark in one.marks { rest.note(mark) }
+            for dot in one.registers where !rest.registers.contains(dot) {
+                let holders = rests.count { $0.registers.contains(dot) }
+                // The coordinator did not hold it, nor did the replicas that have not reported it.
+                let others = 1 + plainAcknowledgements + reports.count - holders
+                guard others <= replicas.primaries - majority else { continue }
+                rest.registers.append(dot)
+                if holders < majority { isUncertain = true }
+            }
+        }
+        return (rest, isUncertain, overwrite.leavesValue)
+    }
+}
+
+/// The writes in flight, with their totals and timers.
+struct WriteRounds: Sendable {
+    var rounds = FlightTable<WriteRound>(.write)
+    var localWrites = LocalWrites()
+    var deadlines = DeadlineWheel(tickMs: ShardContext.tickMs)
+    /// Writes and attached reads without a reply.
+    var commandCount = 0
+    /// Rounds that have been answered, and still wait for some replica.
+    var lingeringCount = 0
+    /// The size of all records.
+    private(set) var bytes = 0
+
+    /// The connection and key of each write without a reply. Scans the table.
+    var unanswered: [ConnectionKey] {
+        rounds.ids.compactMap { rounds[$0] }.filter { !$0.isAnswered }
+            .map { ConnectionKey($0.recipients.origin, $0.key) }
+    }
+
+    @inline(__always)
+    mutating func insert(_ round: consuming WriteRound) -> UInt64 {
+        commandCount += round.commandCount
+        bytes += round.record.count
+        return rounds.insert(round)
+    }
+
+    @inline(__always) @discardableResult
+    mutating func remove(_ id: UInt64) -> WriteRound {
+        guard let round = rounds.remove(id) else { fatalError("a write has ended twice") }
+        bytes -= round.record.count
+        invariant(commandCount >= 0 && lingeringCount >= 0, "a write was answered twice")
+        return round
+    }
+}

@@ -1,0 +1,46 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Running a transaction: it takes its slot, and submits its commands like a connection of its own.
+extension Coordination {
+    mutating func startTransaction(_ command: PendingCommand) -> Step {
+        guard case .transaction(let transaction) = command.request.operation.engineOperation else {
+            fatalError("the command is no transaction")
+        }
+        let slot = command.request.key.position.slot
+        guard !transactions.isRunning(slot) else { return .wait(.transaction(slot: slot)) }
+        transactions.start(command, transaction)
+        return .done
+    }
+
+    /// Takes the next step of a transaction, or of what has waited for one; false if none is due.
+    mutating func advanceTransactions(_ store: inout ReplicaStore, _ context: inout ShardContext)
+        -> Bool
+    {
+        guard transactions.isDue, let action = transactions.next(nowNs: context.now.monotonicNs)
+        else { return false }
+        switch action {
+        case .submit(let part): submit(part, &store, &context)
+        case .findBusy(let slot, let keys):
+            let busy = keys.filter { key in
+                queues.queue(of: ObjectKey(key)).map { queues[$0].state != .idle } ?? false
+            }
+            transactions.noteBusy(slot, busy)
+        case .finish(let ended, let reply):
+            let request = ended.command.request
+            respond(
+                to: request.origin, reply, after: context.batches.left(of: ended.hold), &context)
+            guard ended.isPinned else { break }
+            pinnedSlots.unpin(request.key.position.slot)
+            stopCoordinating(where: { $0.slot == request.key.position.slot }, &store, &context)
+        case .release(let slot):
+            guard let lane = queues.first(in: .transaction(slot: slot)) else { break }
+            transactions.noteReleased(slot, commands: queues[lane].commands.count)
+            rejectLateHeads(of: lane, &context)
+            advance(lane, Turn(), &store, &context)
+        }
+        return true
+    }
+}
