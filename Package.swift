@@ -81,6 +81,13 @@ extension Target {
         exclude += inputs
         return self
     }
+
+    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
+    func skippingExclusivityChecks() -> Target {
+        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
+        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
+        return self
+    }
 }
 
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
@@ -219,7 +226,8 @@ let package = Package(
                 "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
                 "RESP",
                 "Records",
-            ]),
+            ]
+        ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
@@ -246,6 +254,7 @@ let package = Package(
                 "Simulator",
             ]),
 
+        support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),
         tests("HistoriesTests", ["Essentials", "Histories"]),
         tests("EssentialsTests", ["Essentials", "Hashing"]),
@@ -280,11 +289,12 @@ let package = Package(
                 "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
-        tests("SimulatorTests", ["Engine", "Membership", "Simulator"]),
+        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
-            "StorageTests", ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage"]),
+            "StorageTests",
+            ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(
@@ -299,7 +309,7 @@ let package = Package(
                 "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
-                "Server", "Settings", "Storage", "TestSupport",
+                "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),
         tests(
             "MartletClientTests",

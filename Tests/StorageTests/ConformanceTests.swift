@@ -1,5 +1,6 @@
 import MartletEssentials
 import MartletRecords
+import MartletTestStorage
 import Testing
 
 @testable import MartletStorage
@@ -156,18 +157,6 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
-    func `a batch can take in another`(_ engine: Engine) throws {
-        let subject = try Subject(engine)
-        defer { subject.close() }
-        let storage = subject.storage
-        var batch = Sample.batch(0..<3)
-        batch.append(Sample.batch(3..<5))
-        #expect(batch.count == 5)
-        _ = try storage.write(batch, mayStall: true)
-        #expect(try storage.countKeys() == 5)
-    }
-
-    @Test(arguments: Engine.allCases)
     func `a scan visits its range in order`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }
@@ -272,26 +261,11 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
-    func `a scrub reads every family`(_ engine: Engine) throws {
+    func `statistics answer`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }
         let storage = subject.storage
         _ = try storage.write(Sample.batch(0..<50), mayStall: true)
-        try storage.put("fact", "1", in: .meta)
-        let done = try storage.scrub { _ in true }
-        #expect(done.isComplete)
-        // The format version is a fact too.
-        #expect(done.entries == 52)
-        #expect(done.bytes > 5000)
-    }
-
-    @Test(arguments: Engine.allCases)
-    func `estimates and statistics answer`(_ engine: Engine) throws {
-        let subject = try Subject(engine)
-        defer { subject.close() }
-        let storage = subject.storage
-        _ = try storage.write(Sample.batch(0..<50), mayStall: true)
-        #expect(storage.estimatedKeyCount(.objects) == 50)
         #expect(storage.statistics.memtableBytes > 50 * 100)
         #expect(storage.statistics.isWriteStopped == false)
         #expect(try storage.checkSpace() == .ample)

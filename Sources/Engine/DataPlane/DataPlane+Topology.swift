@@ -39,7 +39,7 @@ extension DataPlane {
         coordination.reviewConfirmation(&context)
     }
 
-    /// This node must not serve. What is in flight is not acknowledged either.
+    /// Stops serving. Requests in flight are not acknowledged.
     mutating func suspend(_ reason: String) {
         context.confirmation.isSuspended = true
         coordination.suspend(reason)
