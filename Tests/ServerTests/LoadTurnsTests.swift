@@ -7,7 +7,7 @@ import Testing
 
 /// In which order a shard asks workers for records.
 @Suite struct LoadTurnsTests {
-    private typealias Source = Request.Origin.Source
+    private typealias Source = RequestSource
 
     private func load(_ number: UInt64, bytes: Int = 0) -> LoadTurns.Load {
         LoadTurns.Load(

@@ -39,10 +39,10 @@ struct LoadTurns {
 
     let room = LoadRoom()
     /// Looked up, never iterated.
-    private var waiting: [Request.Origin.Source?: FIFO<Load>] = [:]
+    private var waiting: [RequestSource?: FIFO<Load>] = [:]
     private var waitingCount = 0
     /// Whose turn is next. Each has one entry, as long as anything of it waits.
-    private var sources = FIFO<Request.Origin.Source?>()
+    private var sources = FIFO<RequestSource?>()
     /// What a worker has not come to: it was their turn.
     private var returned = FIFO<Load>()
     /// Large ones for which there was no room when they had been read.
@@ -58,7 +58,7 @@ struct LoadTurns {
     /// Whether there is something for a worker to do.
     var canBegin: Bool { jobs < Self.jobsMax && waitingCount + returned.count > 0 }
 
-    mutating func append(_ load: Load, for source: Request.Origin.Source?) {
+    mutating func append(_ load: Load, for source: RequestSource?) {
         if waiting[source] == nil { sources.append(source) }
         waiting[source, default: FIFO()].append(load)
         waitingCount += 1

@@ -6,7 +6,7 @@ internal import MartletRecords
 /// Reading the records that the data plane does not hold in memory.
 extension Shard {
     func read(
-        _ keys: InlineFirst<[UInt8]>, _ token: ReadToken, for source: Request.Origin.Source?
+        _ keys: InlineFirst<[UInt8]>, _ token: ReadToken, for source: RequestSource?
     ) {
         if memoryOdds.isWorthIt() {
             let found = RecordReading.read(keys, from: token.family, mayBlock: false, services)
