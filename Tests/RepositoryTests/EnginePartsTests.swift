@@ -10,10 +10,6 @@ import Testing
         "Maintenance": ["ShardCore", "ReplicaStore"],
         "DataPlane": ["ShardCore", "ReplicaStore", "Coordination", "Maintenance"],
     ]
-    /// Folders whose hooks do not have the standard form yet.
-    private static let freeFormHooks = [
-        "Sources/Engine/Coordination/"
-    ]
 
     private struct Part {
         var topLevel: Set<String> = []
@@ -72,9 +68,7 @@ import Testing
     @Test func `injected bugs have one form`() {
         let pure = LayerTable().pure.filter { $0 != "Injection" }
         let form = /^ *if injected\(\.\w+\)(?:,.*| \{.*)$/
-        for file in Repository.sources
-        where pure.contains(file.target) && !Self.freeFormHooks.contains(where: file.path.hasPrefix)
-        {
+        for file in Repository.sources where pure.contains(file.target) {
             for (index, line) in file.codeLines.enumerated()
             where line.utf8.split(separator: 0x28).contains(where: Self.endsInHook) {
                 #expect(line.contains(form), "\(file.path):\(index + 1)")
