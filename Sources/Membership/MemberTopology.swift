@@ -69,7 +69,7 @@ public struct MemberTopology: Sendable {
         }
     }
 
-    private struct Hold {
+    private struct PendingPreparation {
         let preparation: Preparation
         /// Nil after a restart.
         let authority: NodeNumber?
@@ -84,7 +84,7 @@ public struct MemberTopology: Sendable {
     /// The newest topology adopted; nil on a node that is about to join.
     public private(set) var topology: Topology?
     private let timing: TopologyTiming
-    private var hold: Hold?
+    private var hold: PendingPreparation?
     /// The latest attempt that has ended here. What arrives of it or of earlier ones is late.
     private var lastEndedAttempt: UInt64 = 0
     /// Until then, a fetch is under way and no other is started.
@@ -102,7 +102,7 @@ public struct MemberTopology: Sendable {
         self.topology = topology
         self.timing = timing
         guard let promise, promise.isOpen(at: topology) else { return }
-        hold = Hold(
+        hold = PendingPreparation(
             preparation: promise, authority: nil, deadlineNs: 0, isHolding: true, isAnswered: true)
     }
 
@@ -199,7 +199,7 @@ public struct MemberTopology: Sendable {
             }
             guard preparation.attempt > hold.preparation.attempt else { return }
         }
-        hold = Hold(
+        hold = PendingPreparation(
             preparation: preparation, authority: node,
             deadlineNs: now.monotonicNs + timing.prepareNs, isHolding: isHoldingWrites)
         effects.append(.inspect(preparation))

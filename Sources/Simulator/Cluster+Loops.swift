@@ -119,7 +119,7 @@ extension Cluster {
         guard self[index].process?.isSyncing == false, batches > 0 else { return }
         self[index].process?.isSyncing = true
         for shard in 0..<shardCount(index) {
-            _ = self[index].process?.shards[shard].pass.askForSync()
+            _ = self[index].process?.shards[shard].pass.beginSync()
         }
         plan(
             .synced(node: index, life: self[index].life, batches: batches),

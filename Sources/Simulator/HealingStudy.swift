@@ -117,7 +117,7 @@ struct HealingCluster {
             apply(.treesFound(FoundTrees(whole: trees)), at: index)
             for other in partners[index].sorted() where Self.index(of: other) != index {
                 apply(.linkOpened(other), at: index)
-                apply(.knowsTrees(other, shards: 1), at: index)
+                apply(.peerSupportsTrees(other, shards: 1), at: index)
             }
         }
     }

@@ -33,7 +33,7 @@ enum LoopWork {
     /// Lets the next effect go that has waited for a batch.
     case release
     /// Tells clients whose replies have waited too long for the disk.
-    case giveUpReplies
+    case expireReplies
     /// One frame a connection.
     case sendFrames
     case answerClients

@@ -74,7 +74,7 @@ extension Mail {
             cluster.post(.linkOpened(number), to: index, shard: shard)
             if cluster.options.comparesTrees {
                 let shards = cluster.shardCount(sought)
-                cluster.post(.knowsTrees(number, shards: shards), to: index, shard: shard)
+                cluster.post(.peerSupportsTrees(number, shards: shards), to: index, shard: shard)
             }
             // The handshake says so.
             hear(cluster.now(sought).monotonicNs, of: sought, at: index, shard)

@@ -158,7 +158,7 @@ struct Mail {
 
     func hear(_ clockNs: UInt64, of peer: Int, at index: Int, _ shard: Int) {
         cluster.post(
-            .clockHeard(
+            .peerClockReceived(
                 cluster[peer].number, remoteNs: clockNs, atNs: cluster.now(index).monotonicNs),
             to: index, shard: shard)
     }

@@ -176,11 +176,11 @@ extension NodeLoop {
     }
 
     /// No client waits longer for the disk than it would for replicas.
-    func giveUpReplies() {
+    func expireReplies() {
         let patienceNs = UInt64(cluster.options.consistency.timeoutMs) * 1_000_000
         let nowNs = now.monotonicNs
         guard nowNs > patienceNs else { return }
-        let origins = state.pass.giveUpReplies(since: nowNs - patienceNs)
+        let origins = state.pass.expireReplies(since: nowNs - patienceNs)
         let text = "the disk lags: the answer could not be stored in time"
         for origin in origins { deliver(.error("OVERLOADED", .unknown, text), to: origin) }
     }

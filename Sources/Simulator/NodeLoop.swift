@@ -66,7 +66,7 @@ struct NodeLoop {
             state.work.prepend(part)
             cluster.observer?(.released(place, effect))
             leave(effect)
-        case .giveUpReplies: giveUpReplies()
+        case .expireReplies: expireReplies()
         case .sendFrames: cluster.mail.flushOutbox(index, shard)
         case .answerClients: answerClients()
         case .end: endPass()
@@ -125,7 +125,7 @@ struct NodeLoop {
         default: break
         }
         apply(event)
-        if case .ticked = event { state.work.prepend(.giveUpReplies) }
+        if case .ticked = event { state.work.prepend(.expireReplies) }
     }
 
     /// Brings a peer's message to the shard of its key.
@@ -204,7 +204,7 @@ struct NodeLoop {
     /// Closes the batch of what is stored so far, and writes it.
     private func commit() {
         let isBehind = cluster[index].isDiskHeld || cluster[index].diskSlowness > 1
-        apply(.diskJudged(storingMax: isBehind ? 0 : .max))
+        apply(.diskBacklogChanged(storingMax: isBehind ? 0 : .max))
         var trees: [WriteBatch.Change] = []
         guard let number = state.plane.closeBatch(adding: { trees.append($0) }) else { return }
         state.changes += trees

@@ -14,7 +14,7 @@ import Testing
         let token = UInt64(cluster.descriptions.count + 1)
         let key = ObjectKey(Array(key.utf8))
         cluster.post(
-            .descriptionWanted(key, token: token, timeoutMs: 500), to: index,
+            .descriptionRequested(key, token: token, timeoutMs: 500), to: index,
             shard: cluster.sharding(of: 1).shard(of: key.position))
         cluster.settle()
         return token
@@ -89,7 +89,7 @@ import Testing
         let key = ObjectKey(Array("k".utf8))
         for token in 1...UInt64(Explain.countMax + 1) {
             cluster.post(
-                .descriptionWanted(key, token: token, timeoutMs: 500), to: 1, shard: 0)
+                .descriptionRequested(key, token: token, timeoutMs: 500), to: 1, shard: 0)
         }
         cluster.settle()
         #expect(cluster.descriptions.count == 1)

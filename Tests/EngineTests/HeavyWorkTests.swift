@@ -194,7 +194,7 @@ import Testing
         throws
     {
         var replica = try replica()
-        replica.apply(.diskJudged(storingMax: 1 << 20))
+        replica.apply(.diskBacklogChanged(storingMax: 1 << 20))
         let end = Int64(2 << 20)
         replica.request("new", .setRange(offset: end, [1]), client: 2, timeoutMs: 1000)
         // What is there is known only after the load.
@@ -204,7 +204,7 @@ import Testing
         replica.commit()
         #expect(answers(replica, to: 2) == 0)
         #expect(answers(replica, to: 3) == 1 && answers(replica, to: 4) == 1)
-        replica.apply(.diskJudged(storingMax: .max))
+        replica.apply(.diskBacklogChanged(storingMax: .max))
         replica.pass(ms: 10)
         replica.apply(.ticked)
         replica.load()
@@ -216,7 +216,7 @@ import Testing
     /// client on the same key.
     @Test func `nobody waits for the disk behind another's write`() throws {
         var replica = try replica()
-        replica.apply(.diskJudged(storingMax: 1 << 20))
+        replica.apply(.diskBacklogChanged(storingMax: 1 << 20))
         let end = Int64(2 << 20)
         replica.request("new", .setRange(offset: end, [1]), client: 2, timeoutMs: 1000)
         // This pass has done its part, so all others wait for another.
@@ -229,7 +229,7 @@ import Testing
         #expect(answers(replica, to: 2) == 0)
         #expect(replica.repliesByClient[4] == [.integer(0)])
         // Goes on as soon as the disk has caught up.
-        replica.apply(.diskJudged(storingMax: .max))
+        replica.apply(.diskBacklogChanged(storingMax: .max))
         #expect(replica.plane.nextWakeNs <= replica.nowNs)
         replica.apply(.ticked)
         replica.load()

@@ -150,7 +150,7 @@ import Testing
 
     @Test mutating func `the hint store confirms a hint after its batch`() throws {
         keepHint()
-        #expect(!store.hints.keepsNothing(of: context.routing.partition(of: key)))
+        #expect(!store.hints.hasNoHints(of: context.routing.partition(of: key)))
         context.batches.noteWritten(context.batches.close() ?? 0)
         store.hints.answerStored(&context)
         #expect(context.notices.pending == 0)

@@ -57,8 +57,8 @@ import Testing
         pass.keep(.answer(LinkID(rawValue: 1), .same(id: 9), after: hold), hold, nowNs: 6)
         keep(&pass, 2, hold, nowNs: 7)
         keep(&pass, 3, hold, nowNs: 20)
-        #expect(pass.giveUpReplies(since: 10) == [1, 2])
-        #expect(pass.giveUpReplies(since: 10).isEmpty)
+        #expect(pass.expireReplies(since: 10) == [1, 2])
+        #expect(pass.expireReplies(since: 10).isEmpty)
         pass.noteDurable(1)
         guard case .answer? = pass.release() else {
             Issue.record("the message has gone with the replies")
@@ -74,10 +74,10 @@ import Testing
         pass.noteClosed(5)
         pass.wantSync()
         // The batch is late: the fsync covers what was written before.
-        #expect(pass.askForSync() == 4 && pass.wantsSync)
+        #expect(pass.beginSync() == 4 && pass.wantsSync)
         pass.noteWritten(5)
-        #expect(pass.askForSync() == 5 && !pass.wantsSync)
+        #expect(pass.beginSync() == 5 && !pass.wantsSync)
         pass.noteDurable(5)
-        #expect(pass.askForSync() == nil)
+        #expect(pass.beginSync() == nil)
     }
 }

@@ -19,7 +19,7 @@ enum DumpCommands {
                 simply O(1).
                 """,
             summary: "Return a serialized version of the value stored at the specified key.",
-            run: .key(dump)),
+            run: .key(serialize)),
         CommandSpec(
             "restore", arity: -4, group: .generic, since: "2.6.0",
             flags: [.write, .denyoom],
@@ -57,7 +57,7 @@ enum DumpCommands {
         var replaces = false
     }
 
-    private static func dump(_: ArgumentList) -> KeyOperation {
+    private static func serialize(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: Workload(perValueByte: Operation.storingCost)) {
             input in
             Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)

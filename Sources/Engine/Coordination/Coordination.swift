@@ -75,7 +75,7 @@ struct Coordination: Sendable {
         if !areHeld { notices.post(.wake(.heldWrites), &context) }
     }
 
-    /// See `ShardEvent.diskJudged`.
+    /// See `ShardEvent.diskBacklogChanged`.
     mutating func noteDisk(storingMax bytes: Int, _ context: inout ShardContext) {
         if context.work.noteDisk(storingMax: bytes), queues.first(in: .disk) != nil {
             heavyWork.noteDiskCaughtUp(nowNs: context.now.monotonicNs)

@@ -29,7 +29,7 @@ extension DataPlane {
         }
     }
 
-    private mutating func deliver(_ report: LoadReport) {
+    private mutating func deliver(_ report: LoadResult) {
         for waiter in report.waiters {
             switch (waiter.token.owner, report.outcome) {
             case (.coordination, .loaded(let handle)):

@@ -55,14 +55,15 @@ public struct DataPlane: Sendable {
         case .durable(let batch):
             context.batches.noteDurable(batch)
             settleStored()
-        case .clockHeard(let node, let remoteNs, let atNs):
+        case .peerClockReceived(let node, let remoteNs, let atNs):
             coordination.noteClock(of: node, remoteNs: remoteNs, atNs: atNs)
         case .linkOpened(let node):
             context.routing.setReachable(node, true)
             coordination.noteLinkOpened(to: node, &context)
             maintenance.noteReachable(node, &store, &context)
         case .compareNow(let choice): maintenance.compareNow(choice, now)
-        case .knowsTrees(let node, let shards): maintenance.noteSupportsTrees(node, shards: shards)
+        case .peerSupportsTrees(let node, let shards):
+            maintenance.noteSupportsTrees(node, shards: shards)
         case .linkClosed(let node):
             context.routing.setReachable(node, false)
             maintenance.noteLinkClosed(to: node)
@@ -79,11 +80,11 @@ public struct DataPlane: Sendable {
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow): context.isSpaceLow = isLow
-        case .diskJudged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
+        case .diskBacklogChanged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
         case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):
             context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
-        case .descriptionWanted(let key, let token, let timeoutMs):
+        case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
         case .expiryFound(let key): maintenance.expire(key, &store, &context)
         case .counted(let partition, let found):
@@ -115,7 +116,7 @@ public struct DataPlane: Sendable {
         for one in early.take(until: nowNs) {
             dispatch(one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)
         }
-        store.settleMemory(&context)
+        store.evictExcess(&context)
         coordination.tickRequests(&store, &context)
         deliverNotices()
         store.hints.retryLoads(&context)

@@ -21,9 +21,9 @@ public enum ShardEvent: Sendable {
     case linkOpened(NodeNumber)
     /// The node, which has this many shards, understands Merkle tree requests. Older builds close
     /// the connection on one.
-    case knowsTrees(NodeNumber, shards: Int)
+    case peerSupportsTrees(NodeNumber, shards: Int)
     /// A reading of the node's monotonic clock, received no later than `atNs` by ours.
-    case clockHeard(NodeNumber, remoteNs: UInt64, atNs: UInt64)
+    case peerClockReceived(NodeNumber, remoteNs: UInt64, atNs: UInt64)
     case linkClosed(NodeNumber)
     /// The failure detector's verdict has changed.
     case peerJudged(NodeNumber, Liveness)
@@ -43,13 +43,13 @@ public enum ShardEvent: Sendable {
     case epochCeilingRaised(UInt64)
     case spaceChanged(isLow: Bool)
     /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
-    case diskJudged(storingMax: Int)
+    case diskBacklogChanged(storingMax: Int)
     /// This node's wall clock has entered or left the allowed drift.
     case clockJudged(ClockJudgement)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
-    case descriptionWanted(ObjectKey, token: UInt64, timeoutMs: UInt64)
+    case descriptionRequested(ObjectKey, token: UInt64, timeoutMs: UInt64)
     /// The sweeper found an expired key whose payload is still stored.
     case expiryFound(ObjectKey)
     /// A partition's key census. Nil announces a count that will include every write so far.

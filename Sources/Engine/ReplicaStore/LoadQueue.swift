@@ -24,7 +24,7 @@ enum LoadFailure: Sendable {
 }
 
 /// The end of a load, with its waiters in order of arrival.
-struct LoadReport: Sendable {
+struct LoadResult: Sendable {
     enum Outcome: Sendable {
         /// The entry is pinned once, for the receiver of the report to unpin.
         case loaded(CacheHandle)

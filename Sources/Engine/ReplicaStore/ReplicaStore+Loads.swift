@@ -48,13 +48,13 @@ extension ReplicaStore {
     /// Handles the result of a read. Returns nil if every waiter was cancelled.
     mutating func finishLoad(
         _ token: UInt64, _ outcome: ReadOutcome, _ context: inout ShardContext
-    ) -> LoadReport? {
+    ) -> LoadResult? {
         guard let (key, waiting) = loads.take(token) else { return nil }
         let sinceNs = waiting[0].sinceNs
         // A repair has brought the key in meanwhile.
         if let handle = cache.find(key) {
             pin(handle)
-            return LoadReport(
+            return LoadResult(
                 key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
         }
         var object = Object()
@@ -64,7 +64,7 @@ extension ReplicaStore {
         case .unreadable: return holdForRepair(key, waiting, &context)
         case .overloaded:
             context.counters.overloads += 1
-            return LoadReport(
+            return LoadResult(
                 key: key, outcome: .failed(.refused), waiters: waiting, sinceNs: sinceNs)
         case .values(let values):
             guard let bytes = values.first ?? nil else { break }
@@ -88,7 +88,7 @@ extension ReplicaStore {
         }
         settleStamps(handle: handle, &context)
         pin(handle)
-        return LoadReport(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
+        return LoadResult(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
     }
 
     // MARK: Unreadable records
@@ -97,20 +97,20 @@ extension ReplicaStore {
     /// the others. The receiver of the report starts the repair.
     private mutating func holdForRepair(
         _ key: ObjectKey, _ waiters: [LoadWaiter], _ context: inout ShardContext
-    ) -> LoadReport {
+    ) -> LoadResult {
         let held = waiters.filter(\.awaitsRepair)
         if let index = loads.awaitingRepair.firstIndex(where: { $0.key == key }) {
             let room = max(0, Self.repairWaitersMax - loads.awaitingRepair[index].waiters.count)
             loads.awaitingRepair[index].waiters += held.prefix(room)
             let failure = LoadFailure.unrepaired(Object(), copies: 0)
             reports.post(
-                LoadReport(
+                LoadResult(
                     key: key, outcome: .failed(failure), waiters: Array(held.dropFirst(room))),
                 &context)
         } else {
             loads.awaitingRepair.append((key, held))
         }
-        return LoadReport(
+        return LoadResult(
             key: key, outcome: .failed(.unreadable), waiters: waiters.filter { !$0.awaitsRepair },
             sinceNs: waiters[0].sinceNs)
     }
@@ -132,11 +132,11 @@ extension ReplicaStore {
     }
 
     private mutating func endRepair(
-        of key: ObjectKey, _ outcome: LoadReport.Outcome, _ context: inout ShardContext
+        of key: ObjectKey, _ outcome: LoadResult.Outcome, _ context: inout ShardContext
     ) {
         invariant(loads.awaitingRepair.contains { $0.key == key }, "the key is not being repaired")
         reports.post(
-            LoadReport(key: key, outcome: outcome, waiters: waitersAwaitingRepair(of: key)),
+            LoadResult(key: key, outcome: outcome, waiters: waitersAwaitingRepair(of: key)),
             &context)
         loads.awaitingRepair.removeAll { $0.key == key }
     }

@@ -20,7 +20,7 @@ extension ReplicaStore {
         // for keys that it was a primary of.
         if change.widens || change.narrows || !partitions.isEmpty { dots.endFallbackWrites() }
         guard change.widens || !partitions.isEmpty else { return }
-        dots.beginAgain(context.now, into: &context.effects)
+        dots.renewActorsAfterRelease(context.now, into: &context.effects)
     }
 
     /// Drops stale leftovers of partitions that this node held earlier.
@@ -31,7 +31,7 @@ extension ReplicaStore {
     ) {
         guard !partitions.isEmpty else { return }
         let arcs = partitions.map(context.routing.partitioning.positions(of:))
-        if isInUse || mayHoldOthers || arcs.contains(where: cache.isUnswept) {
+        if isInUse || mayHoldUnownedPartitions || arcs.contains(where: cache.isUnswept) {
             cache.removeWritten(in: 0..<cache.slotCount) { position, _ in
                 arcs.contains { $0.contains(position) }
             }
@@ -71,7 +71,7 @@ extension ReplicaStore {
 
     /// An empty cluster's partitions were reassigned. Cached entries must go, or they would pass
     /// for stored if their partition came back.
-    mutating func noteOtherHolders() {
+    mutating func noteReassignment() {
         cache.beginSweep(of: [Position(rawValue: 0)...Position(rawValue: .max)])
     }
 
@@ -79,7 +79,7 @@ extension ReplicaStore {
     mutating func follow(_ change: Routing.Change, _ context: inout ShardContext) {
         if change.isFlush { dropFlushed(&context) }
         leave(change.given, &context)
-        if !change.isMove { noteOtherHolders() }
+        if !change.isMove { noteReassignment() }
     }
 
     /// Drops all data of this shard in one batch, after a cluster flush.
@@ -101,14 +101,14 @@ extension ReplicaStore {
 
     mutating func start(with found: FoundTrees, _ context: inout ShardContext) {
         trees.start(with: found, &context)
-        mayHoldOthers = true
+        mayHoldUnownedPartitions = true
     }
 
     /// Drops partitions that the last run stopped before dropping. Call it only once a majority has
     /// confirmed the topology, since a corrupt disk may have brought back an older one.
-    mutating func leaveOthers(_ context: inout ShardContext) {
-        guard mayHoldOthers else { return }
-        mayHoldOthers = false
+    mutating func dropUnownedPartitions(_ context: inout ShardContext) {
+        guard mayHoldUnownedPartitions else { return }
+        mayHoldUnownedPartitions = false
         let others = trees.whole.inUse.filter { !context.routing.holds($0) }
         leave(others, &context)
     }

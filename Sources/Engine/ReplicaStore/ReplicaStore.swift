@@ -9,7 +9,7 @@ internal import MartletRecords
 /// This shard's replicas: the object cache, loads, dots, merges, Merkle trees and hints.
 ///
 /// The store knows none of its callers. They name an object by a `CacheHandle`, and wait for one
-/// with a `WaiterToken`, which comes back in a `LoadReport`. Every change goes into the open batch.
+/// with a `WaiterToken`, which comes back in a `LoadResult`. Every change goes into the open batch.
 ///
 /// Confined to its shard.
 struct ReplicaStore: Sendable {
@@ -23,12 +23,12 @@ struct ReplicaStore: Sendable {
     var changes = ChangeFilter()
     var staleEntries = StaleEntries()
     /// Loads that end after a repair. `finishLoad` returns the others.
-    var reports = Outbox<LoadReport>()
+    var reports = Outbox<LoadResult>()
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
     /// Whether startup found partitions that may have moved to other nodes.
-    var mayHoldOthers = false
+    var mayHoldUnownedPartitions = false
 
     init(_ settings: ShardSettings, _ partitioning: Partitioning) {
         dots = DotSource(settings)
@@ -236,7 +236,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Evicts what could not be evicted earlier. Called every tick.
-    mutating func settleMemory(_ context: inout ShardContext) {
+    mutating func evictExcess(_ context: inout ShardContext) {
         cache.settle(writtenBatch: context.batches.written)
     }
 

@@ -19,13 +19,13 @@ private struct Vnode: Sendable {
     var keysBefore: Int?
     /// Whether the counts are an even share of a split partition's.
     var isGuessed = false
-    var deadlines: DeadlineTally
+    var deadlines: ExpiryHistogram
     /// During a count: `keyChange` at its start, and the expiry changes since.
-    var recount: (keyChange: Int, deadlines: DeadlineTally)?
+    var recount: (keyChange: Int, deadlines: ExpiryHistogram)?
     /// Nil unless the partition was without values at some time in this run.
     var lifetime: LifetimeBound?
 
-    init(nowMs: UInt64) { deadlines = DeadlineTally(nowMs: nowMs) }
+    init(nowMs: UInt64) { deadlines = ExpiryHistogram(nowMs: nowMs) }
 
     /// A vnode that this batch empties, so it needs no count.
     init(droppedIn batch: UInt64, nowMs: UInt64) {
@@ -113,7 +113,7 @@ public struct Vnodes: Sendable {
     }
 
     /// Whether the count has changed during a scan, which may or may not have seen that.
-    public func isCountBlurred(_ partition: PartitionID) -> Bool {
+    public func hasChangedDuringCount(_ partition: PartitionID) -> Bool {
         guard partition.index < vnodes.count else { return true }
         return vnodes[partition.index].recount?.keyChange != vnodes[partition.index].keyChange
     }
@@ -171,7 +171,7 @@ public struct Vnodes: Sendable {
         open(partitioning, nowMs)
         let index = partition.index
         guard let found else {
-            vnodes[index].recount = (vnodes[index].keyChange, DeadlineTally(nowMs: nowMs))
+            vnodes[index].recount = (vnodes[index].keyChange, ExpiryHistogram(nowMs: nowMs))
             return
         }
         // The partition may have been dropped during the count.

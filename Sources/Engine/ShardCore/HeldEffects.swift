@@ -44,7 +44,7 @@ struct HeldEffects: Sendable {
     }
 
     /// Removes the replies held since before `ns` and returns their numbers.
-    mutating func giveUpReplies(since ns: UInt64) -> [UInt64] {
+    mutating func expireReplies(since ns: UInt64) -> [UInt64] {
         var numbers: [UInt64] = []
         firstUnexpired = max(firstUnexpired, head)
         while firstUnexpired < items.count, items[firstUnexpired].sinceNs < ns {

@@ -58,8 +58,8 @@ public struct Pacer: Sendable {
     private var level = Self.levelStart
     /// The slow-start level. It has no effect above `level`.
     private var ramp = Self.levelStart
-    private var commands = QuietLevel()
-    private var passes = QuietLevel()
+    private var commands = LatencyBaseline()
+    private var passes = LatencyBaseline()
     private var intervalStartNs: UInt64 = 0
     private var spentInInterval = 0
     /// Negative after a record larger than the grant.
@@ -128,7 +128,7 @@ public struct Pacer: Sendable {
         intervalStartNs = nowNs
         spentInInterval = 0
         hasFewCommands = verdicts.0 == .idle
-        isIdle = hasFewCommands && peerRequests < QuietLevel.samplesMin
+        isIdle = hasFewCommands && peerRequests < LatencyBaseline.samplesMin
         peerRequests = 0
         guard !probesBaseline(isQuiet: isQuiet, isIdle: verdicts.0 == .idle, nowNs) else { return }
         switch verdicts {

@@ -70,7 +70,7 @@ public struct Pass: Sendable {
     public var wantsSync: Bool { wantedBatch > askedBatch }
 
     /// Starts an fsync. Returns the last batch that it covers; nil if it would add nothing.
-    public mutating func askForSync() -> UInt64? {
+    public mutating func beginSync() -> UInt64? {
         guard writtenBatch > durableBatch else { return nil }
         askedBatch = writtenBatch
         return writtenBatch
@@ -90,8 +90,8 @@ public struct Pass: Sendable {
 
     /// Removes the replies held since before `ns` and returns their numbers: a full or hung disk
     /// may hold them forever. Messages to peers keep waiting.
-    public mutating func giveUpReplies(since ns: UInt64) -> [UInt64] {
-        heldForWritten.giveUpReplies(since: ns) + heldForDurable.giveUpReplies(since: ns)
+    public mutating func expireReplies(since ns: UInt64) -> [UInt64] {
+        heldForWritten.expireReplies(since: ns) + heldForDurable.expireReplies(since: ns)
     }
 }
 

@@ -96,7 +96,7 @@ extension Shard: PeerHost {
     private func askForTrees(_ node: NodeNumber) {
         ask(node, KeyReader.treesQuestion, timeoutMs: Self.treesTimeoutMs) { [weak self] reply in
             switch reply {
-            case .integer(let shards): self?.apply(.knowsTrees(node, shards: Int(shards)))
+            case .integer(let shards): self?.apply(.peerSupportsTrees(node, shards: Int(shards)))
             case nil:
                 self?.loop.after(ms: Self.treesPauseMs) {
                     guard let self, self.dataPlane.canReach(node),
@@ -133,7 +133,7 @@ extension Shard: PeerHost {
     func forget(_ link: LinkID) { peers.forget(link) }
 
     func hearClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
-        apply(.clockHeard(node, remoteNs: remoteNs, atNs: atNs))
+        apply(.peerClockReceived(node, remoteNs: remoteNs, atNs: atNs))
     }
 
     func hear(_ header: PeerFrameHeader, from node: NodeNumber) {

@@ -421,7 +421,7 @@ final class Shard {
         late.write(closed) { mailbox.send(.lateBatchWritten(number)) }
         closed.clear()
         // Not by `judgeDisk`, which asks the storage: small batches come here, too.
-        if mustWaitForDisk { apply(.diskJudged(storingMax: 0)) }
+        if mustWaitForDisk { apply(.diskBacklogChanged(storingMax: 0)) }
     }
 
     private func noteWritten(_ number: UInt64) {
@@ -433,7 +433,7 @@ final class Shard {
     }
 
     private func requestSync() {
-        guard let number = pass.askForSync() else { return }
+        guard let number = pass.beginSync() else { return }
         services.committer.request(shard: index, batch: number, writes: unsyncedWrites)
         unsyncedWrites = 0
     }
@@ -504,7 +504,9 @@ final class Shard {
 
     private func judgeDisk() {
         isDiskBehind = isDiskBehind && services.lateWriters[index].isBusy
-        apply(.diskJudged(storingMax: mustWaitForDisk ? 0 : services.storage.storableBytesMax))
+        apply(
+            .diskBacklogChanged(storingMax: mustWaitForDisk ? 0 : services.storage.storableBytesMax)
+        )
     }
 
     private var mustWaitForDisk: Bool {
@@ -516,7 +518,7 @@ final class Shard {
         let patienceNs = UInt64(configuration.requestTimeoutMs) * 1_000_000
         let nowNs = loop.now.monotonicNs
         guard nowNs > patienceNs else { return }
-        let numbers = pass.giveUpReplies(since: nowNs - patienceNs)
+        let numbers = pass.expireReplies(since: nowNs - patienceNs)
         guard !numbers.isEmpty else { return }
         let isFull = services.storage.spaceState != .ample
         let (code, reason) =

@@ -16,7 +16,7 @@ final class KeyQuestions {
     ) {
         lastToken += 1
         waiting[lastToken] = done
-        shard.apply(.descriptionWanted(key, token: lastToken, timeoutMs: timeoutMs))
+        shard.apply(.descriptionRequested(key, token: lastToken, timeoutMs: timeoutMs))
     }
 
     func end(_ token: UInt64, _ description: KeyDescription) {

@@ -115,7 +115,7 @@ extension Housekeeping {
     ) {
         guard step.partitioning == host.topology.partitioning else { return beginAnew(host) }
         // The last try counts all the same: a little blurred is better than not at all.
-        if host.vnodes.isCountBlurred(step.partition), step.tries + 1 < Self.triesMax {
+        if host.vnodes.hasChangedDuringCount(step.partition), step.tries + 1 < Self.triesMax {
             return tryAgain(step, host)
         }
         if let counts { host.noteCounted(step.partition, counts) }

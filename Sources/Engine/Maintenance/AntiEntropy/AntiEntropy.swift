@@ -291,7 +291,7 @@ struct AntiEntropy: MaintenanceJob {
     mutating func split(_ split: Split, _: inout ReplicaStore, _: inout ShardContext) {
         requests.cancel { _ in true }
         (running, urgent, awaitedSinceNs, turns) = ([], [], [:], ComparisonTurns())
-        lags = split.handDown(lags)
+        lags = split.copyToParts(lags)
         pairs.all = pairs.all.flatMap { $0.split(split) }.sorted { $0.partition < $1.partition }
     }
 

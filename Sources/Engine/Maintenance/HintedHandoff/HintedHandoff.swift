@@ -252,7 +252,8 @@ struct HintedHandoff: MaintenanceJob {
         }
         var removed = 0
         for (place, hint) in chunk.hints.enumerated() where !isKept[place] {
-            var isUnchanged = store.hints.isAsRead(hint.key, of: chunk.target, since: chunk.since)
+            var isUnchanged = store.hints.isUnchangedSinceRead(
+                hint.key, of: chunk.target, since: chunk.since)
             if injected(.dropsChangedHints) { isUnchanged = true }
             guard isUnchanged else { continue }
             store.hints.remove(hint.key, of: chunk.target, &context)

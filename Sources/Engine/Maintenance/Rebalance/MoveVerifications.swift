@@ -63,7 +63,7 @@ struct MoveVerifications: Sendable {
             } else if !others.allSatisfy({
                 pairs.isEqual(partition, with: $0, sinceNs: move.sinceNs)
             })
-                || !store.hints.keepsNothing(of: partition)
+                || !store.hints.hasNoHints(of: partition)
             {
                 move.batch = nil
             } else if move.batch == nil {

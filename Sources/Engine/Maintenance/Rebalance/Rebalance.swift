@@ -78,7 +78,7 @@ struct Rebalance: MaintenanceJob {
         // brought back an older one.
         guard context.confirmation.isConfirmed, context.routing.unverified.topologyState == .current
         else { return }
-        store.leaveOthers(&context)
+        store.dropUnownedPartitions(&context)
         incoming.tick(&store, &context)
         cleanup.tick(&store, &context)
     }

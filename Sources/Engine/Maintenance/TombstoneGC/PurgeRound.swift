@@ -149,7 +149,7 @@ struct PurgeRound: Sendable {
         let nowNs = context.now.monotonicNs
         let startedNs = nowNs - min(context.settings.purgeRestNs, nowNs)
         let positions = context.routing.partitioning.positions(of: partition)
-        return !hints.keepsNothing(of: partition)
+        return !hints.hasNoHints(of: partition)
             || inFlight.isWriting(in: positions, startedNs: startedNs)
     }
 

@@ -72,8 +72,8 @@ struct TombstoneGC: MaintenanceJob {
         (running, waiting, led, blockers) = ([], [:], [], [:])
         requests.cancel { _ in true }
         store.changes.endAll()
-        waitingSinceNs = split.handDown(waitingSinceNs)
-        departedSinceNs = split.handDown(departedSinceNs)
+        waitingSinceNs = split.copyToParts(waitingSinceNs)
+        departedSinceNs = split.copyToParts(departedSinceNs)
     }
 
     mutating func follow(

@@ -87,7 +87,7 @@ struct Verification: MaintenanceJob {
         context.routing.open(partitions)
         outbox.post(.partitionsUnverified(partitions), &context)
         outbox.post(.antiEntropy(.expedite(partitions)), &context)
-        store.mayHoldOthers = true
+        store.mayHoldUnownedPartitions = true
         beginChecks(partitions, store.trees, &context)
     }
 
@@ -111,7 +111,7 @@ struct Verification: MaintenanceJob {
     }
 
     mutating func split(_ split: Split, _: inout ReplicaStore, _ context: inout ShardContext) {
-        checks = split.handDown(checks)
+        checks = split.copyToParts(checks)
         blockingCount *= split.partCount
         released = split.parts(of: released)
         context.confirmation.maybeBehindPurge = Set(

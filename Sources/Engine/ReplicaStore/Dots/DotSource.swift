@@ -77,7 +77,7 @@ struct DotSource: Sendable {
     mutating func noteLeft() { hasReleasedKeys = true }
 
     /// This node is gaining keys, and must not continue actors that it once had there.
-    mutating func beginAgain(_ now: Now, into effects: inout [ShardEffect]) {
+    mutating func renewActorsAfterRelease(_ now: Now, into effects: inout [ShardEffect]) {
         guard hasReleasedKeys else { return }
         moveHorizon(pastEpochMs: epochReachedMs, hasForgotten: false, now, into: &effects)
     }

@@ -124,7 +124,7 @@ enum HintOutcome: Sendable {
     case refused(StoreRefusal)
 }
 
-enum HintReport: Sendable {
+enum HintStoreEvent: Sendable {
     case finished(WaiterToken, HintOutcome)
     /// A bound has dropped the node's hints of the partition.
     case dropped(NodeNumber, PartitionID)

@@ -22,7 +22,7 @@ struct HintStore: Sendable {
     private(set) var accounts = HintAccounts()
     /// What a delivery must not remove.
     private(set) var changes = HintChanges()
-    var reports = Outbox<HintReport>()
+    var reports = Outbox<HintStoreEvent>()
     private var cache = HintCache()
     private var loads = HintLoads()
     /// The last batch that removes hints: reads wait until it is written.
@@ -41,7 +41,7 @@ struct HintStore: Sendable {
     func isAwaited(load token: UInt64) -> Bool { loads.isAwaited(token) }
 
     /// Whether the partition has no hints and no waiting task can add one.
-    func keepsNothing(of partition: PartitionID) -> Bool {
+    func hasNoHints(of partition: PartitionID) -> Bool {
         accounts.targets(in: partition).isEmpty && loads.count == 0
     }
 
@@ -329,7 +329,7 @@ struct HintStore: Sendable {
     // MARK: Removing
 
     /// Whether a hint that was read at change `since` is unchanged, and so may be deleted.
-    func isAsRead(_ key: ObjectKey, of target: NodeNumber, since: UInt64) -> Bool {
+    func isUnchangedSinceRead(_ key: ObjectKey, of target: NodeNumber, since: UInt64) -> Bool {
         !changes.hasChanged(key, of: target, since: since) && !loads.isLoading(key)
     }
 

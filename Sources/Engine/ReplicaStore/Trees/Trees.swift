@@ -114,7 +114,7 @@ struct Trees: Sendable {
         (uncounted, damaged) = (split.parts(of: uncounted), split.parts(of: damaged))
         suspected = split.parts(of: suspected)
         sealed = Set(split.parts(of: Array(sealed)))
-        (backoffs, lastScrubs) = (split.handDown(backoffs), split.handDown(lastScrubs))
+        (backoffs, lastScrubs) = (split.copyToParts(backoffs), split.copyToParts(lastScrubs))
         nextScrub.place *= split.partCount
     }
 

@@ -19,7 +19,7 @@ struct Split: Sendable {
     func parts(of partitions: [PartitionID]) -> [PartitionID] { partitions.flatMap(parts) }
 
     /// Copies each partition's value to its parts.
-    func handDown<Value>(_ known: [PartitionID: Value]) -> [PartitionID: Value] {
+    func copyToParts<Value>(_ known: [PartitionID: Value]) -> [PartitionID: Value] {
         var next: [PartitionID: Value] = [:]
         guard !known.isEmpty else { return next }
         for partition in earlier.all {

@@ -62,7 +62,7 @@ struct UnverifiedPartitions: Sendable {
         states[partition] = State(source: source)
     }
 
-    mutating func split(_ split: Split) { states = split.handDown(states) }
+    mutating func split(_ split: Split) { states = split.copyToParts(states) }
 
     mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID) {
         guard states[partition]?.compared.contains(node) == false else { return }

@@ -6,12 +6,12 @@ public struct KeyCensus: Sendable {
     private let flushed: Timestamp
     /// Keys with a value, expired or not.
     private(set) var live = 0
-    private(set) var deadlines: DeadlineTally
+    private(set) var deadlines: ExpiryHistogram
 
     /// - Parameter flushed: values up to this timestamp are ignored.
     public init(flushed: Timestamp, nowMs: UInt64) {
         self.flushed = flushed
-        deadlines = DeadlineTally(nowMs: nowMs)
+        deadlines = ExpiryHistogram(nowMs: nowMs)
     }
 
     /// Counts a record, unless it is corrupt.

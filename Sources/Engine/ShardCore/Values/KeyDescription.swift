@@ -10,11 +10,11 @@ public struct KeyDescription: Sendable, Equatable {
         case object(Object)
         /// The replica has no record of the key.
         case none
-        case unknown(Silence)
+        case unknown(UnknownReason)
     }
 
     /// Why a replica's copy is unknown.
-    public enum Silence: Sendable, Equatable {
+    public enum UnknownReason: Sendable, Equatable {
         case unreachable
         case noAnswer
         case refused(PeerMessage.Refusal)

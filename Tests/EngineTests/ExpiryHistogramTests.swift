@@ -3,9 +3,9 @@ import Testing
 
 @testable import MartletEngine
 
-@Suite struct DeadlineTallyTests {
+@Suite struct ExpiryHistogramTests {
     @Test func `a deadline that is near is told apart to a thirtieth`() {
-        var tally = DeadlineTally(nowMs: 1000)
+        var tally = ExpiryHistogram(nowMs: 1000)
         for deadlineMs in [900, 1020, 1020, 2000, 3000] as [UInt64] { tally.add(at: deadlineMs) }
         tally.add(-1, at: 3000)
         #expect(tally.sums(nowMs: 1000).expired == 1)
@@ -20,7 +20,7 @@ import Testing
     @Test func `of many, a hundredth at most is taken to expire too early or too late`() {
         var random = SeededRandom(seed: 7)
         var nowMs: UInt64 = 1 << 40
-        var tally = DeadlineTally(nowMs: nowMs)
+        var tally = ExpiryHistogram(nowMs: nowMs)
         var kept: [UInt64] = []
         for step in 0..<40_000 {
             nowMs += 90
@@ -43,7 +43,7 @@ import Testing
     }
 
     @Test func `no deadline is too far away`() {
-        var tally = DeadlineTally(nowMs: 0)
+        var tally = ExpiryHistogram(nowMs: 0)
         for deadlineMs in [0, 1, UInt64.max] { tally.add(at: deadlineMs) }
         for count in 0..<2000 as Range<UInt64> { tally.add(at: count << 50) }
         let sums = tally.sums(nowMs: .max)

@@ -6,7 +6,7 @@
 /// A p99 over 100 ms is mostly noise, so the current one covers about a second, with exponential
 /// decay. The baseline is the p99 of a minute's samples: a mean of p99s is unstable when about 1 %
 /// of commands are slow.
-struct QuietLevel: Sendable {
+struct LatencyBaseline: Sendable {
     /// `unsure`: too few samples since `forget`.
     enum Verdict: Sendable { case idle, unsure, calm, disturbed }
 

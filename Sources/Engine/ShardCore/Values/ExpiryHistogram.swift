@@ -4,7 +4,7 @@
 /// assumed to expire evenly within a bucket.
 ///
 /// Counts may be negative where only changes are counted.
-public struct DeadlineTally: Sendable {
+public struct ExpiryHistogram: Sendable {
     private struct Bucket {
         var firstMs: UInt64
         var lastMs: UInt64
@@ -33,7 +33,7 @@ public struct DeadlineTally: Sendable {
         counts[index] = Int32(clamping: Int(counts[index]) + count)
     }
 
-    public mutating func add(_ other: DeadlineTally) {
+    public mutating func add(_ other: ExpiryHistogram) {
         add(other.expiredBefore, at: 0)
         for index in other.counts.indices where other.counts[index] != 0 {
             add(Int(other.counts[index]), at: other.bucket(index).lastMs)
@@ -41,7 +41,7 @@ public struct DeadlineTally: Sendable {
     }
 
     /// One of `count` even shares.
-    func share(_ place: Int, of count: Int) -> DeadlineTally {
+    func share(_ place: Int, of count: Int) -> ExpiryHistogram {
         var share = self
         share.expiredBefore = expiredBefore.share(place, of: count)
         share.counts = counts.map { Int32(Int($0).share(place, of: count)) }
