@@ -20,7 +20,8 @@ protocol MultiKeyCommand: Sendable {
     /// Whether `advance` receives error replies. By default the first error ends the command.
     var handlesErrors: Bool { get }
 
-    /// What a request's `WRONGTYPE` error is replaced with, such as null for `MGET`; nil by default.
+    /// What a request's `WRONGTYPE` error is replaced with, such as null for `MGET`; nil by
+    /// default.
     var wrongTypeReply: Reply? { get }
 }
 

@@ -68,8 +68,8 @@ extension DataPlane {
         }
     }
 
-    /// Delivers the store's reports first, then notices oldest first, and advances transactions when
-    /// nothing else is left.
+    /// Delivers the store's reports first, then notices oldest first, and advances transactions
+    /// when nothing else is left.
     mutating func deliverNotices() {
         repeat {
             while context.notices.pending > 0 {

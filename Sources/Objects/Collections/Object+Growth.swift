@@ -13,7 +13,8 @@ extension Mutation {
 }
 
 extension Value {
-    /// What it counts towards size limits once it is stored: its bytes, and an overhead per element.
+    /// What it counts towards size limits once it is stored: its bytes, and an overhead per
+    /// element.
     public var storedSize: Int {
         let overhead = CellTable.entryOverhead
         return switch self {

@@ -11,8 +11,8 @@ internal import MartletStorage
 ///
 /// The node is taken for one whose directory was put back to an earlier state: it may have
 /// forgotten votes, entries and dots. What it has lost of its partitions the other replicas give
-/// back, and until then it answers for none of them: see `UnverifiedPartitions`. All of this is stored before the
-/// recovery is over, and done once more where the start ends before that.
+/// back, and until then it answers for none of them: see `UnverifiedPartitions`. All of this is
+/// stored before the recovery is over, and done once more where the start ends before that.
 struct Recovery {
     private static let batchBytes = 1 << 20
 

@@ -35,8 +35,8 @@ extension CollectionKey {
     }
 }
 
-/// Clients of hashes, sets, sorted sets, lists and HyperLogLogs. Each waits for one reply at a time.
-/// Elements are unique, except that a recent one is sometimes added again.
+/// Clients of hashes, sets, sorted sets, lists and HyperLogLogs. Each waits for one reply at a
+/// time. Elements are unique, except that a recent one is sometimes added again.
 struct CollectionClients {
     /// The field or member that is only incremented.
     static let counter = "sum"

@@ -132,7 +132,8 @@ struct Transactions: Sendable {
         return slots
     }
 
-    /// Fails the unstarted commands of the transactions that the change concerns. Returns their slots.
+    /// Fails the unstarted commands of the transactions that the change concerns. Returns their
+    /// slots.
     mutating func abandon(_ change: Routing.Change) -> [UInt16] {
         let slots = running.keys.sorted().filter { change.concerns(slot: $0) }
         for slot in slots { running[slot]?.run.abandon(CoordinationError.abandoned) }
