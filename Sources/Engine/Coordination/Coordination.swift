@@ -60,6 +60,8 @@ struct Coordination: Sendable {
     var repeated: Set<Request.Origin> = []
     /// See `Line.ownWrite`. Looked up and never iterated.
     var ownWrites: Set<ConnectionKey> = []
+    /// Pinned while a lane runs, so that its commands see writes whose hints are not stored yet.
+    var fallbackCopy: CacheHandle?
 
     init(_ context: ShardContext) {
         let settings = context.settings

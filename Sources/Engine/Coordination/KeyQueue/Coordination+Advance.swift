@@ -50,6 +50,7 @@ extension Coordination {
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if request.operation.kind != .read, isFull { return rejectAsFull(request, &context) }
+        defer { closeFallbackCopy(&store) }
         lastSequence += 1
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
@@ -104,6 +105,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         invariant(queues[lane].batch.inFlightCount == 0, "a lane runs past its forwarded batch")
+        defer { closeFallbackCopy(&store) }
         queues.park(lane, .nothing)
         var turn = turn
         while let head = queues[lane].commands.first {
@@ -224,8 +226,14 @@ extension Coordination {
         guard store.hints.isKnown(request.key) else { return .load(ofHints: true) }
         if !hasStarted { context.counters.fallbackCommands += 1 }
         let handle = store.openFallbackCopy(of: request.key, &context)
-        defer { store.unpin(handle) }
+        closeFallbackCopy(&store)
+        fallbackCopy = handle
         return attempt(command, on: handle, replicas, &store, &context)
+    }
+
+    @inline(__always)
+    private mutating func closeFallbackCopy(_ store: inout ReplicaStore) {
+        if let handle = fallbackCopy.take() { store.unpin(handle) }
     }
 
     /// Starts what the lane's head needs, and parks the lane. Returns false if the head has left
