@@ -103,7 +103,10 @@ extension Coordination {
         while let lane = next {
             next = queues.next(after: lane)
             rejectLateHeads(of: lane, &context)
-            if handle != nil { context.counters.cacheHits += UInt64(queues[lane].commands.count) }
+            // A lookup counts a hit, and lets the store notice later that the clock has gone back.
+            for _ in 0..<queues[lane].commands.count where handle != nil {
+                _ = store.find(queues[queue].key, &context)
+            }
             if queues[lane].commands.count == 0 { queues.close(lane) }
         }
         // The first command runs at once, since the object may be evicted before a later pass.
