@@ -41,7 +41,9 @@ import Testing
         let handoff = try #require(replica.handoffs.first)
         #expect(handoff.to == NodeNumber(rawValue: 2))
         #expect(handoff.entries == [HandoffEntry(key: key, record: record)])
-        replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []))
+        replica.answer(
+            .handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []),
+            from: handoff.to.rawValue)
         #expect(replica.hints.isEmpty)
         #expect(replica.plane.maintenanceStatus.hintStatistics.first?.records == 0)
         // Nothing more is offered to anybody.
@@ -102,7 +104,8 @@ import Testing
         replica.wait(ms: 20)
         replica.scanHints(only: keys[0], next: keys[1])
         let first = try #require(replica.handoffs.last)
-        replica.receive(.handedOver(id: first.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: first.id, windowBytes: 1 << 20, refused: []), from: first.to.rawValue)
         // As background work may.
         replica.wait(ms: 200)
         replica.scanHints(only: keys[1], next: keys[2])
@@ -114,7 +117,8 @@ import Testing
             .hint(
                 id: 9, target: Self.target, key: PeerKey(keys[1]), wantsDurability: false,
                 record: makeRecord(counter: 2)))
-        replica.receive(.handedOver(id: second.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: second.id, windowBytes: 1 << 20, refused: []), from: second.to.rawValue)
         replica.commit()
         #expect(replica.hints.keys.contains(HintRecord.key(Self.target, keys[1])))
 
@@ -123,7 +127,8 @@ import Testing
         replica.scanHints()
         let third = try #require(replica.handoffs.last)
         #expect(third.entries.map(\.key) == [PeerKey(keys[1]), PeerKey(keys[2])])
-        replica.receive(.handedOver(id: third.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: third.id, windowBytes: 1 << 20, refused: []), from: third.to.rawValue)
         replica.wait(ms: 20)
         #expect(replica.hints.isEmpty)
         #expect(replica.plane.maintenanceStatus.hintStatistics.first?.isDelivering == false)
@@ -149,7 +154,9 @@ import Testing
         replica.scanHints(only: keys[1])
         let handoff = try #require(replica.handoffs.first)
         #expect(handoff.entries.map(\.key) == [PeerKey(keys[1])])
-        replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: handoff.id, windowBytes: 1 << 20, refused: []),
+            from: handoff.to.rawValue)
         let figures = try #require(replica.plane.maintenanceStatus.hintStatistics.first)
         #expect(figures.records == 1)
         #expect(figures.dirty.count == 1)

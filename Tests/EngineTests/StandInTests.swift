@@ -120,7 +120,9 @@ import Testing
         replica.wait(ms: 20)
         while !replica.hintScans.isEmpty { replica.scanHints() }
         for handoff in replica.handoffs {
-            replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []))
+            replica.answer(
+                .handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []),
+                from: handoff.to.rawValue)
         }
         replica.commit()
         replica.closeLinks()
