@@ -105,9 +105,8 @@ struct ReplicaPair: Sendable {
 
     /// A request was refused, or not answered.
     ///
-    /// - Parameter isTransient: it was refused for another topology. Of two nodes one hears first of a
-    ///   new one: a moment later the other one has, too. While partitions move, whole steps wait
-    ///   for it; and for one whose turn it was not.
+    /// - Parameter isTransient: the peer has another topology and will soon have the same, or it is
+    ///   another replica's turn during a move. The retry comes sooner, since moves wait for it.
     mutating func noteFailure(isTransient: Bool, _ nowNs: UInt64) {
         (isUnanswered, isInFlight) = (true, false)
         let lagPauseNs = Self.lagPauseNsMin << UInt64(min(lags, 10))
