@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 
 /// What one node knows of the topology, and its part in changing it.
 ///
@@ -68,7 +69,7 @@ public struct MemberTopology: Sendable {
         }
     }
 
-    private struct Hold {
+    private struct PendingPreparation {
         let preparation: Preparation
         /// Nil after a restart.
         let authority: NodeNumber?
@@ -82,10 +83,8 @@ public struct MemberTopology: Sendable {
     private let id: UniqueID
     /// The newest topology adopted; nil on a node that is about to join.
     public private(set) var topology: Topology?
-    /// A deliberate mistake: see `DeliberateRaftBug.answersAnswers`.
-    package var answersAlways = false
     private let timing: TopologyTiming
-    private var hold: Hold?
+    private var hold: PendingPreparation?
     /// The latest attempt that has ended here. What arrives of it or of earlier ones is late.
     private var lastEndedAttempt: UInt64 = 0
     /// Until then, a fetch is under way and no other is started.
@@ -103,7 +102,7 @@ public struct MemberTopology: Sendable {
         self.topology = topology
         self.timing = timing
         guard let promise, promise.isOpen(at: topology) else { return }
-        hold = Hold(
+        hold = PendingPreparation(
             preparation: promise, authority: nil, deadlineNs: 0, isHolding: true, isAnswered: true)
     }
 
@@ -150,7 +149,10 @@ public struct MemberTopology: Sendable {
             adopt(received, into: &effects)
         } else if received == current {
             // The authority did not hear it the first time. It counts on members only.
-            if member != nil || answersAlways { effects.append(.acknowledge(epoch: current.epoch)) }
+            if member != nil { effects.append(.acknowledge(epoch: current.epoch)) }
+            if injected(.answersAnswers), member == nil {
+                effects.append(.acknowledge(epoch: current.epoch))
+            }
         } else if received.epoch == current.epoch {
             effects.append(.report(.sameEpoch(current.epoch)))
         }
@@ -197,7 +199,7 @@ public struct MemberTopology: Sendable {
             }
             guard preparation.attempt > hold.preparation.attempt else { return }
         }
-        hold = Hold(
+        hold = PendingPreparation(
             preparation: preparation, authority: node,
             deadlineNs: now.monotonicNs + timing.prepareNs, isHolding: isHoldingWrites)
         effects.append(.inspect(preparation))

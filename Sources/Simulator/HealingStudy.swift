@@ -117,7 +117,7 @@ struct HealingCluster {
             apply(.treesFound(FoundTrees(whole: trees)), at: index)
             for other in partners[index].sorted() where Self.index(of: other) != index {
                 apply(.linkOpened(other), at: index)
-                apply(.knowsTrees(other, shards: 1), at: index)
+                apply(.peerSupportsTrees(other, shards: 1), at: index)
             }
         }
     }
@@ -213,7 +213,7 @@ struct HealingCluster {
             send(message, to: node, by: view, from: index)
         case .answer(let link, let message, _):
             send(message, to: NodeNumber(rawValue: UInt16(link.rawValue)), by: nil, from: index)
-        case .bulk, .write, .reply, .heldBack, .requestSync, .tellOfHints, .describe, .horizonMoved,
+        case .bulk, .write, .reply, .heldBack, .requestSync, .hintNotice, .describe, .horizonMoved,
             .peerTimedOut:
             break
         }

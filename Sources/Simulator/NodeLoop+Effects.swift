@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
@@ -27,7 +28,7 @@ extension NodeLoop {
             state.changes.append(change)
         case .reply, .send, .answer, .read, .scan, .bulk:
             leave(effect)
-        case .tellOfHints(let notice): note(notice, at: index)
+        case .hintNotice(let notice): note(notice, at: index)
         // These clients send what they have to send.
         case .heldBack: break
         case .requestSync: state.wantsSync = true
@@ -68,7 +69,8 @@ extension NodeLoop {
         switch effect {
         case .reply(let origin, let reply, _): deliver(reply, to: origin)
         case .send(let node, let message, let view, _):
-            if case .handoff(let id, let entries) = message, HealingStatus.isRepair(handoff: id) {
+            if case .handoff(let id, let entries) = message, MaintenanceStatus.isRepair(handoff: id)
+            {
                 for entry in entries {
                     let (target, key) = (Int(node.rawValue), ObjectKey(entry.key))
                     cluster.observer?(
@@ -94,14 +96,14 @@ extension NodeLoop {
             let disk = cluster[index].disk
             let found = disk.scan(token.family, from: start, to: end, limits)
             let stops =
-                cluster.options.bug == .stopsAtDamage && token.family == .objects
+                injected(.stopsAtDamage) && token.family == .objects
                 && disk.hasDamage(from: start, to: found.next ?? end)
             let outcome = stops ? .unreadable : ScanOutcome.chunk(found.records, next: found.next)
             let delayNs = cluster.random.durationNs(
                 upToMs: cluster.weather.loadMs * cluster[index].diskSlowness)
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
-        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
+        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
             .heldBack:
             break
         }
@@ -174,11 +176,11 @@ extension NodeLoop {
     }
 
     /// No client waits longer for the disk than it would for replicas.
-    func giveUpReplies() {
+    func expireReplies() {
         let patienceNs = UInt64(cluster.options.consistency.timeoutMs) * 1_000_000
         let nowNs = now.monotonicNs
         guard nowNs > patienceNs else { return }
-        let origins = state.pass.giveUpReplies(since: nowNs - patienceNs)
+        let origins = state.pass.expireReplies(since: nowNs - patienceNs)
         let text = "the disk lags: the answer could not be stored in time"
         for origin in origins { deliver(.error("OVERLOADED", .unknown, text), to: origin) }
     }

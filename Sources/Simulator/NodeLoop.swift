@@ -26,12 +26,14 @@ struct NodeLoop {
 
     /// Does what is left to do, up to a point where the process ends or the loop stands still.
     func goOn() {
-        while cluster[index].process === process, !state.isStalled {
+        let machine = cluster[index]
+        while machine.process === process, !state.isStalled {
             let isEffect = !state.effects.isEmpty
             guard isEffect || !state.work.isEmpty else { return }
-            guard cluster.step(index), !stalls() else { return }
-            if let effect = state.effects.popFirst() {
-                carryOut(effect)
+            guard machine.fuse == nil || cluster.step(index), machine.stall == nil || !stalls()
+            else { return }
+            if isEffect {
+                carryOut(state.effects.removeFirst())
             } else if let part = state.work.popFirst() {
                 perform(part)
             }
@@ -40,7 +42,6 @@ struct NodeLoop {
 
     /// Whether the loop stands still from now on.
     private func stalls() -> Bool {
-        guard cluster[index].stall != nil else { return false }
         cluster[index].stall?.steps -= 1
         guard let stall = cluster[index].stall, stall.steps < 0 else { return false }
         cluster[index].stall = nil
@@ -57,14 +58,15 @@ struct NodeLoop {
         _ part: LoopWork
     ) {
         switch part {
-        case .receive(let input): receive(input)
+        case .receive(let input): receive(state.inputs[input])
+        case .takeCommand(let connection): takeCommand(connection)
         case .commit: commit()
         case .release:
             guard let effect = state.pass.release() else { return }
             state.work.prepend(part)
             cluster.observer?(.released(place, effect))
             leave(effect)
-        case .giveUpReplies: giveUpReplies()
+        case .expireReplies: expireReplies()
         case .sendFrames: cluster.mail.flushOutbox(index, shard)
         case .answerClients: answerClients()
         case .end: endPass()
@@ -73,6 +75,7 @@ struct NodeLoop {
 
     private func endPass() {
         state.passNow = nil
+        state.inputs.removeAll(keepingCapacity: true)
         cluster.setTimer(place)
         if state.wantsSync {
             state.wantsSync = false
@@ -122,7 +125,7 @@ struct NodeLoop {
         default: break
         }
         apply(event)
-        if case .ticked = event { state.work.prepend(.giveUpReplies) }
+        if case .ticked = event { state.work.prepend(.expireReplies) }
     }
 
     /// Brings a peer's message to the shard of its key.
@@ -160,7 +163,7 @@ struct NodeLoop {
         let epoch = state.plane.epoch
         if case .topologyAdopted(let topology) = event {
             if topology.flushStamp > state.topology.flushStamp {
-                let hasServed = state.plane.isStandingSure(now: cluster.now(index))
+                let hasServed = state.plane.isEpochConfirmed(now: cluster.now(index))
                 cluster.observer?(
                     .flushed(
                         node: index, shard: shard, stamp: topology.flushStamp,
@@ -185,12 +188,13 @@ struct NodeLoop {
         }
         let after = state.plane.counters
         if after.actorsRetired != before.actorsRetired { noteRetired(effects) }
-        if after.standIns != before.standIns { cluster.noteStandIn(event) }
-        let standIns = after.standInWrites - before.standInWrites
+        if after.fallbackCommands != before.fallbackCommands { cluster.noteStandIn(event) }
+        let standIns = after.fallbackWrites - before.fallbackWrites
         // A key whose record tells too little gets a dot of its own, which is no write.
         let renewed = after.actorsRenewed - before.actorsRenewed
         let coverings = after.coverings - before.coverings
         let writes = after.writes - before.writes - standIns + renewed + coverings
+        guard !effects.isEmpty || writes > 0 else { return }
         note(effects, writes: Int(writes))
         state.effects.append(contentsOf: effects)
     }
@@ -200,7 +204,7 @@ struct NodeLoop {
     /// Closes the batch of what is stored so far, and writes it.
     private func commit() {
         let isBehind = cluster[index].isDiskHeld || cluster[index].diskSlowness > 1
-        apply(.diskJudged(storingMax: isBehind ? 0 : .max))
+        apply(.diskBacklogChanged(storingMax: isBehind ? 0 : .max))
         var trees: [WriteBatch.Change] = []
         guard let number = state.plane.closeBatch(adding: { trees.append($0) }) else { return }
         state.changes += trees

@@ -13,11 +13,11 @@ public enum FormatVersion {
     /// The version of a new directory.
     static let first: UInt32 = 1
     /// The highest version that this build opens.
-    public static let current: UInt32 = 2
+    public static let current: UInt32 = 3
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.
-    static func check(
+    package static func check(
         _ engine: some StorageEngine, directory: String
     ) throws(StorageError) {
         switch try engine.read(key, from: .meta, mayBlock: true) {

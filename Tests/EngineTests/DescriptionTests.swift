@@ -14,7 +14,7 @@ import Testing
         let token = UInt64(cluster.descriptions.count + 1)
         let key = ObjectKey(Array(key.utf8))
         cluster.post(
-            .descriptionWanted(key, token: token, timeoutMs: 500), to: index,
+            .descriptionRequested(key, token: token, timeoutMs: 500), to: index,
             shard: cluster.sharding(of: 1).shard(of: key.position))
         cluster.settle()
         return token
@@ -87,9 +87,9 @@ import Testing
         let cluster = try Cluster()
         cluster.network.rules[Network.Way(from: 2, to: 1)] = .lose
         let key = ObjectKey(Array("k".utf8))
-        for token in 1...UInt64(KeyInquiries.countMax + 1) {
+        for token in 1...UInt64(Explain.countMax + 1) {
             cluster.post(
-                .descriptionWanted(key, token: token, timeoutMs: 500), to: 1, shard: 0)
+                .descriptionRequested(key, token: token, timeoutMs: 500), to: 1, shard: 0)
         }
         cluster.settle()
         #expect(cluster.descriptions.count == 1)
@@ -98,7 +98,7 @@ import Testing
                 description.replicas.allSatisfy { $0.copy == .unknown(.refused(.overloaded)) }
             })
         cluster.wait(ms: 520)
-        #expect(cluster.descriptions.count == KeyInquiries.countMax + 1)
+        #expect(cluster.descriptions.count == Explain.countMax + 1)
     }
 
     @Test func `a changed limit counts at once`() throws {

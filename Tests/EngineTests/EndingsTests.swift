@@ -8,6 +8,9 @@ import Testing
 /// What ends in one moment, however much, is carried out in parts: each pass does so much of it and
 /// no more, and a later one goes on.
 @Suite struct EndingsTests {
+    private static let passMax = ShardSettings(
+        node: NodeNumber(rawValue: 1), acknowledgesDurable: false, cacheBytesMax: 0
+    ).endingsMax
     enum Cause: CaseIterable {
         case deadline, lostNodes
     }
@@ -23,7 +26,7 @@ import Testing
         replica.openLinks()
         for client in 0..<UInt64(Self.count) {
             replica.request(
-                "k\(client)", .set([1], .plain), client: client, w: 2, timeoutMs: 1000)
+                "k\(client)", .set([1]), client: client, w: 2, timeoutMs: 1000)
             replica.load()
         }
         replica.commit()
@@ -46,15 +49,15 @@ import Testing
         let parts = cause == .lostNodes ? 2 : 1
         var before = replica.effectCount
         var passes = 0
-        while replica.plane.inFlightCount > 0, passes <= 3 * count / Endings.ofPassMax {
-            #expect(replica.plane.nextWakeNs <= replica.nowNs + Endings.pauseNs)
+        while replica.plane.inFlightCount > 0, passes <= 3 * count / Self.passMax {
+            #expect(replica.plane.nextWakeNs <= replica.nowNs + Backlog.pauseNs)
             replica.standStill(ms: 1)
             before = replica.effectCount
             replica.apply(.ticked)
             passes += 1
-            #expect(replica.effectCount - before <= Self.effectsOfOne * Endings.ofPassMax)
+            #expect(replica.effectCount - before <= Self.effectsOfOne * Self.passMax)
         }
-        #expect(passes >= count / Endings.ofPassMax - parts)
+        #expect(passes >= count / Self.passMax - parts)
         #expect(replica.replies.count == count)
         #expect(replica.plane.inFlightCount == 0)
     }
@@ -63,14 +66,14 @@ import Testing
         var before = replica.effectCount
         try replica.adopt(.flush(stamp: 1 << 40))
         var passes = 0
-        while replica.plane.intake.heavy.count > 0 {
+        while replica.plane.coordination.queues.count(in: .nextPass) > 0 {
             // Each reads its record, since memory is empty.
-            #expect(replica.effectCount - before <= 2 * Endings.ofPassMax)
+            #expect(replica.effectCount - before <= 2 * Self.passMax)
             before = replica.effectCount
             replica.pass(ms: 1)
             replica.apply(.ticked)
             passes += 1
-            guard passes <= Self.count / Endings.ofPassMax + 1 else { break }
+            guard passes <= Self.count / Self.passMax + 1 else { break }
         }
         #expect(replica.plane.inFlightCount + replica.plane.parkedCount == Self.count)
         #expect(replica.replies.isEmpty)

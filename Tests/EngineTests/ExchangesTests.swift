@@ -14,36 +14,36 @@ import Testing
     private static let second: UInt64 = 1_000_000_000
     private static let peer = NodeNumber(rawValue: 2)
 
-    private var exchanges = Exchanges()
-    private var objects: ObjectStore
-    private let keeper = HintKeeper()
-    private var scope: Scope
+    private var exchanges = AntiEntropy()
+    private var store: ReplicaStore
+    private var context: ShardContext
 
     init() throws {
         let topology = try TopologyStore.shared.topology(Cluster.Options())
         let node = NodeNumber(rawValue: 1)
         let settings = ShardSettings(
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        scope = Scope(settings, Routing(node: node, topology))
-        scope.now = Now(monotonicNs: 100 * Self.second, wallMs: 1)
-        objects = ObjectStore(settings, topology.partitioning)
-        scope.routing.setReachable(Self.peer, true)
-        exchanges.partners = [Self.peer: 1]
+        context = ShardContext(settings, Routing(node: node, topology))
+        context.now = Now(monotonicNs: 100 * Self.second, wallMs: 1)
+        store = ReplicaStore(settings, topology.partitioning)
+        context.routing.setReachable(Self.peer, true)
+        exchanges.pairs.shardCounts = [Self.peer: 1]
     }
 
-    private var nowNs: UInt64 { scope.now.monotonicNs }
+    private var nowNs: UInt64 { context.now.monotonicNs }
 
     /// What the peer is asked after so long.
     private mutating func questions(
         afterMs ms: UInt64 = 0
-    ) -> [(id: UInt64, question: TreeQuestion)] {
-        scope.effects = []
-        scope.now.monotonicNs += ms * 1_000_000
-        exchanges.tick(keeper, Offers(), &objects, &scope)
-        return scope.effects.compactMap(Self.question)
+    ) -> [(id: UInt64, question: TreeRequest)] {
+        context.effects = []
+        context.now.monotonicNs += ms * 1_000_000
+        exchanges.beginTick(&store, &context)
+        exchanges.tick((), &store, &context)
+        return context.effects.compactMap(Self.question)
     }
 
-    private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeQuestion)? {
+    private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeRequest)? {
         guard case .send(peer, .tree(let id, let question), _, _) = effect else { return nil }
         return (id, question)
     }
@@ -52,14 +52,18 @@ import Testing
     @discardableResult
     private mutating func answer(
         _ id: UInt64, differing: [UInt16]
-    ) -> (id: UInt64, question: TreeQuestion)? {
-        scope.effects = []
-        exchanges.noteCompared(id, differing, &objects, &scope)
-        return scope.effects.compactMap(Self.question).first
+    ) -> (id: UInt64, question: TreeRequest)? {
+        context.effects = []
+        receive(AntiEntropyResponse.differing(differing).message(id: id), id)
+        return context.effects.compactMap(Self.question).first
+    }
+
+    private mutating func receive(_ message: PeerMessage, _ id: UInt64) {
+        exchanges.receive(PeerResponse(id: id, node: Self.peer, message: message), &store, &context)
     }
 
     private func pair(_ partition: PartitionID) -> RepairPair? {
-        exchanges.shown(keeper, objects, scope).first {
+        exchanges.shown(store, context).first {
             $0.partition == partition && $0.peer == Self.peer
         }
     }
@@ -69,10 +73,10 @@ import Testing
         for _ in 0..<1000 {
             guard let (id, question) = questions(afterMs: 10).first else { continue }
             if case .roots = question {
-                exchanges.noteCompared(id, [0], &objects, &scope)
+                answer(id, differing: [0])
             } else {
                 let position = Position(rawValue: question.position)
-                return (id, scope.routing.partitioning.partition(of: position))
+                return (id, context.routing.partitioning.partition(of: position))
             }
         }
         throw Failure.nothingCompared
@@ -85,7 +89,7 @@ import Testing
         let (id, partition) = try begin()
         let startNs = nowNs
         #expect(pair(partition)?.isVerified == false)
-        scope.now.monotonicNs += Self.second
+        context.now.monotonicNs += Self.second
         let branch = try #require(answer(id, differing: [3]))
         #expect(pair(partition)?.isUnderWay == true)
         answer(branch.id, differing: [])
@@ -95,11 +99,11 @@ import Testing
         #expect(!found.isUnderWay)
         #expect(found.obstacle == nil)
         // Half of the period, and nobody asks about it again.
-        let periodMs = scope.settings.antiEntropyPeriodNs / 1_000_000
+        let periodMs = context.settings.antiEntropyPeriodNs / 1_000_000
         for _ in 0..<100 {
             for (_, question) in questions(afterMs: periodMs / 200) {
                 let position = Position(rawValue: question.position)
-                #expect(scope.routing.partitioning.partition(of: position) != partition)
+                #expect(context.routing.partitioning.partition(of: position) != partition)
             }
         }
     }
@@ -115,20 +119,20 @@ import Testing
 
     @Test mutating func `an exchange that the other's absence overtakes verifies nothing`() throws {
         let (id, partition) = try begin()
-        scope.now.monotonicNs += Self.second
-        exchanges.hurry(to: Self.peer, partition, nowNs)
-        exchanges.noteCompared(id, [], &objects, &scope)
+        context.now.monotonicNs += Self.second
+        exchanges.pairs.noteMissedWrites(of: Self.peer, in: partition, nowNs)
+        answer(id, differing: [])
         #expect(pair(partition)?.isVerified == false)
-        #expect(scope.errands.isEmpty)
+        #expect(exchanges.outbox.nextSequence == .max)
     }
 
     /// Where leaves have many keys, to read all of them for one that differs would be felt.
     @Test mutating func `finer leaves are compared before keys are read`() throws {
-        let partitioning = scope.routing.partitioning
+        let partitioning = context.routing.partitioning
         let count = Segments.count(of: partitioning, scale: 2)
         var tree = SumTree(isKnown: true, scale: 2)
         for leaf in 0..<count { tree.set(KeySum(marks: 1, count: 1), of: leaf, of: count) }
-        objects.trees.start(with: FoundTrees(whole: partitioning.all.map { _ in tree }), &scope)
+        store.trees.start(with: FoundTrees(whole: partitioning.all.map { _ in tree }), &context)
         let (id, partition) = try begin()
         // The fourth branch, its sixth segment, and that once more.
         let branch = try #require(answer(id, differing: [3]))
@@ -148,7 +152,7 @@ import Testing
         }
         #expect(leaves.map { Int($0.first) } == (0..<4).map { 4 * segment + $0 })
         answer(closer.id, differing: [2])
-        guard case .scan(let from, let to, _, _, _) = scope.effects.last else {
+        guard case .scan(let from, let to, _, _, _) = context.effects.last else {
             throw Failure.nothingCompared
         }
         let ends = [2, 3].map {
@@ -161,14 +165,14 @@ import Testing
     @Test mutating func `what holds a pair back is named`() throws {
         let (id, partition) = try begin()
         #expect(pair(partition)?.obstacle == .isDue)
-        exchanges.fail(id, &scope)
+        receive(.refused(id: id, .unreadable), id)
         #expect(pair(partition)?.obstacle == .unanswered)
-        exchanges.partners = [:]
+        exchanges.pairs.shardCounts = [:]
         #expect(pair(partition)?.obstacle == .knowsNoTrees)
-        scope.routing.setReachable(Self.peer, false)
+        context.routing.setReachable(Self.peer, false)
         #expect(pair(partition)?.obstacle == .unreachable)
         let sum = try #require(
-            RepairFigures.sum(exchanges.shown(keeper, objects, scope)).first {
+            RepairStatistics.sum(exchanges.shown(store, context)).first {
                 $0.peer == Self.peer
             })
         #expect(sum.heldBack == sum.partitions)
@@ -181,6 +185,6 @@ import Testing
         exchanges.compareNow(RepairChoice(), nowNs)
         exchanges.compareNow(RepairChoice(partitions: 40...40), nowNs)
         let position = try #require(questions().first?.question.position)
-        #expect(scope.routing.partitioning.partition(of: Position(rawValue: position)) == named)
+        #expect(context.routing.partitioning.partition(of: Position(rawValue: position)) == named)
     }
 }

@@ -22,7 +22,7 @@ import Testing
     }
 
     private func write(_ value: UInt8, _ replica: inout Replica) {
-        replica.request("k", .set([value], .plain), client: 2, r: 2, w: 2, timeoutMs: 1000)
+        replica.request("k", .set([value]), client: 2, r: 2, w: 2, timeoutMs: 1000)
     }
 
     @Test func `SET and GET in turn, in one pipeline, ask nobody`() throws {
@@ -34,7 +34,7 @@ import Testing
         replica.commit()
         #expect(replica.checks.isEmpty)
         #expect(replica.repliesByClient[2] == nil)
-        for id in replica.plane.intake.coordinator.writes.flights.ids {
+        for id in replica.plane.coordination.writes.rounds.ids {
             replica.answer(.wrote(id: id, isDurable: true), from: 2)
         }
         let expected = (0..<100 as Range<UInt8>).flatMap { [Reply.ok, .bulk([$0])] }

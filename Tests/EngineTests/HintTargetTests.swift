@@ -33,7 +33,7 @@ import Testing
         // While no replica can be reached, they are kept.
         replica.wait(ms: 1000)
         #expect(replica.hintScans.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.records == 1)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.records == 1)
 
         replica.openLinks()
         replica.wait(ms: 20)
@@ -41,9 +41,11 @@ import Testing
         let handoff = try #require(replica.handoffs.first)
         #expect(handoff.to == NodeNumber(rawValue: 2))
         #expect(handoff.entries == [HandoffEntry(key: key, record: record)])
-        replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []))
+        replica.answer(
+            .handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []),
+            from: handoff.to.rawValue)
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.records == 0)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.records == 0)
         // Nothing more is offered to anybody.
         replica.wait(ms: 60_000)
         #expect(replica.handoffs.count == 1)
@@ -66,7 +68,7 @@ import Testing
         #expect(replica.records == [record])
         #expect(replica.handoffs.isEmpty)
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.allSatisfy { $0.records == 0 })
+        #expect(replica.plane.maintenanceStatus.hintStatistics.allSatisfy { $0.records == 0 })
     }
 
     /// While it is one of the replicas yet, whoever is to follow it waits for them.
@@ -102,7 +104,8 @@ import Testing
         replica.wait(ms: 20)
         replica.scanHints(only: keys[0], next: keys[1])
         let first = try #require(replica.handoffs.last)
-        replica.receive(.handedOver(id: first.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: first.id, windowBytes: 1 << 20, refused: []), from: first.to.rawValue)
         // As background work may.
         replica.wait(ms: 200)
         replica.scanHints(only: keys[1], next: keys[2])
@@ -114,7 +117,8 @@ import Testing
             .hint(
                 id: 9, target: Self.target, key: PeerKey(keys[1]), wantsDurability: false,
                 record: makeRecord(counter: 2)))
-        replica.receive(.handedOver(id: second.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: second.id, windowBytes: 1 << 20, refused: []), from: second.to.rawValue)
         replica.commit()
         #expect(replica.hints.keys.contains(HintRecord.key(Self.target, keys[1])))
 
@@ -123,10 +127,11 @@ import Testing
         replica.scanHints()
         let third = try #require(replica.handoffs.last)
         #expect(third.entries.map(\.key) == [PeerKey(keys[1]), PeerKey(keys[2])])
-        replica.receive(.handedOver(id: third.id, windowBytes: 1 << 20, refused: []))
+        replica.answer(
+            .handedOver(id: third.id, windowBytes: 1 << 20, refused: []), from: third.to.rawValue)
         replica.wait(ms: 20)
         #expect(replica.hints.isEmpty)
-        #expect(replica.plane.healing.hintFigures.first?.isDelivering == false)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.isDelivering == false)
     }
 
     @Test func `hints that cannot be read do not hold up those of other partitions`() throws {
@@ -149,8 +154,10 @@ import Testing
         replica.scanHints(only: keys[1])
         let handoff = try #require(replica.handoffs.first)
         #expect(handoff.entries.map(\.key) == [PeerKey(keys[1])])
-        replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 20, refused: []))
-        let figures = try #require(replica.plane.healing.hintFigures.first)
+        replica.answer(
+            .handedOver(id: handoff.id, windowBytes: 1 << 20, refused: []),
+            from: handoff.to.rawValue)
+        let figures = try #require(replica.plane.maintenanceStatus.hintStatistics.first)
         #expect(figures.records == 1)
         #expect(figures.dirty.count == 1)
         // It is tried again, after a pause.

@@ -37,7 +37,7 @@ import Testing
 
     private func makeReplica() throws -> Replica { try Replica(options: Self.options) }
 
-    private static let write = MartletCommands.Operation.set([7], .plain)
+    private static let write = MartletCommands.Operation.set([7])
 
     @Test func `its own hint counts when it is written, not before`() throws {
         var replica = try makeReplica()
@@ -120,12 +120,14 @@ import Testing
         replica.wait(ms: 20)
         while !replica.hintScans.isEmpty { replica.scanHints() }
         for handoff in replica.handoffs {
-            replica.receive(.handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []))
+            replica.answer(
+                .handedOver(id: handoff.id, windowBytes: 1 << 16, refused: []),
+                from: handoff.to.rawValue)
         }
         replica.commit()
         replica.closeLinks()
         replica.request(one, .get, timeoutMs: 1000)
-        #expect(replica.replies.last == ClientError.unknownKey)
+        #expect(replica.replies.last == CoordinationError.unknownKey)
     }
 
     @Test func `a new primary goes on under none of the actors that it has stood in with`() throws {
@@ -161,13 +163,13 @@ import Testing
         let first = ObjectKey(Array("first".utf8))
         var known = CausalContext()
         known.insert(Dot(actor: actor, counter: 1))
-        var dots = StandInDots(usedMs: 50)
+        var dots = FallbackDots(usedMs: 50)
         #expect(dots.freshEpochMs(of: first) == 51)
         dots.note(Dot(actor: actor, counter: 1), of: first, reachedMs: 100)
         #expect(dots.latest(of: first, in: known)?.counter == 1)
         #expect(dots.latest(of: first, in: CausalContext()) == nil)
         #expect(dots.freshEpochMs(of: first) == 101)
-        for index in 0..<StandInDots.countMax {
+        for index in 0..<FallbackDots.countMax {
             let key = ObjectKey(Array("\(index)".utf8))
             dots.note(Dot(actor: actor, counter: 1), of: key, reachedMs: 300)
         }

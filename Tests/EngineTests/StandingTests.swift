@@ -43,7 +43,7 @@ import Testing
     /// The node ended between writing down that there was a flush and dropping what it covers.
     @Test func `what is left of before a flush is not shown`() throws {
         var replica = try Replica()
-        replica.request("k", .set([7], .plain), client: 1, timeoutMs: 1000)
+        replica.request("k", .set([7]), client: 1, timeoutMs: 1000)
         replica.load()
         replica.commit()
         let record = try #require(replica.records.last)
@@ -65,7 +65,7 @@ import Testing
                 !topology.placement.replicas(of: $0).contains(NodeNumber(rawValue: 1))
             })
         func isDropped(_ replica: Replica) -> Bool {
-            replica.plane.intake.coordinator.objects.trees[other, nil] != nil
+            replica.plane.store.trees[other, nil] != nil
         }
         replica.find(
             Array(repeating: SumTree(isKnown: false), count: topology.partitioning.count))

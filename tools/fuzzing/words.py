@@ -22,11 +22,28 @@ OPTIONS = {
     "expire": "NX XX GT LT", "pexpire": "NX XX GT LT",
     "expireat": "NX XX GT LT", "pexpireat": "NX XX GT LT",
     "copy": "REPLACE DB 0", "restore": "REPLACE ABSTTL IDLETIME FREQ",
+    "zadd": "NX XX GT LT CH INCR 1 inf", "zrandmember": "WITHSCORES", "zscan": "MATCH COUNT *",
+    "zrange": "BYSCORE BYLEX REV LIMIT WITHSCORES 0 -1 (1 - + [a",
+    "zrangestore": "BYSCORE BYLEX REV LIMIT 0 -1 (1 - + [a",
+    **dict.fromkeys(("zrangebyscore", "zrevrangebyscore"), "LIMIT WITHSCORES 0 -inf inf (1"),
+    **dict.fromkeys(
+        ("zrangebylex", "zrevrangebylex", "zlexcount", "zremrangebylex"), "LIMIT 0 - + [a (x"),
+    **dict.fromkeys(
+        ("zunion", "zinter", "zdiff", "zunionstore", "zinterstore", "zdiffstore", "zintercard"),
+        "1 2 a b WEIGHTS AGGREGATE MIN WITHSCORES LIMIT"),
+    "zmpop": "1 a MIN MAX COUNT", "lmpop": "1 a LEFT RIGHT COUNT", "lmove": "LEFT RIGHT",
+    "lpos": "RANK COUNT MAXLEN x", "linsert": "BEFORE AFTER x",
+    **dict.fromkeys(
+        ("georadius", "georadius_ro", "georadiusbymember", "georadiusbymember_ro", "geosearch",
+         "geosearchstore"), "WITHDIST WITHHASH WITHCOORD ASC DESC COUNT ANY STORE STOREDIST"),
     "lcs": "LEN IDX MINMATCHLEN WITHMATCHLEN",
     "bitcount": "BIT BYTE", "bitpos": "BIT BYTE",
     "bitfield": "GET SET INCRBY OVERFLOW WRAP SAT FAIL u8 i64 u63 i1 #0 #1",
     "bitfield_ro": "GET u8 i64 u63 i1 #0",
     "scan": "MATCH COUNT TYPE string * a*",
+    "hrandfield": "WITHVALUES", "hscan": "MATCH COUNT NOVALUES *", "sscan": "MATCH COUNT *",
+    "sintercard": "LIMIT 1 2 a b", "sort_ro": "BY GET LIMIT ASC DESC ALPHA # * *->a",
+    "sort": "BY GET LIMIT ASC DESC ALPHA STORE # * *->a a",
     "dget": "R PR TIMEOUT ONE QUORUM ALL DEFAULT",
     "dput": "W PW DW TIMEOUT ONE QUORUM ALL DEFAULT",
     "ddel": "W PW DW TIMEOUT ONE QUORUM ALL DEFAULT",
@@ -47,9 +64,17 @@ SHAPES = {
     "incrbyfloat": "kd", "incrby": "ki", "decrby": "ki", "getrange": "kii", "setex": "ktv",
     "psetex": "ktv", "expire": "kt", "pexpire": "kt", "bitfield": "kFFF", "bitcount": "kii",
     "bitfield_ro": "kR", "dget": "k", "dput": "Cv", "ddel": "C", "restore": "k0D", "lcs": "kk",
+    "hset": "kkv", "hincrby": "kki", "hincrbyfloat": "kkd", "hrandfield": "ki", "spop": "ki",
+    "srandmember": "ki", "hgetdel": "kH1k", "hpersist": "kH1k", "httl": "kH1k", "hpttl": "kH1k",
+    "hexpire": "ktH1k", "hpexpire": "ktH1k", "hexpireat": "ktH1k", "hpexpireat": "ktH1k",
+    "hexpiretime": "kH1k", "hpexpiretime": "kH1k", "hsetex": "kEtH1kv", "hgetex": "kEtH1k",
     "scan": "iMv", "command|getkeys": "Nkv", "command|getkeysandflags": "Nkv",
     "config|get": "S", "keys": "v", "cluster|getkeysinslot": "ii", "client|pause": "bM",
     "wait": "bb", "waitaof": "bbb",
+    "zadd": "kdk", "zincrby": "kdk", "zunionstore": "k2kk", "zinterstore": "k2kk", "lset": "kiv",
+    "lrange": "kii", "ltrim": "kii", "lrem": "kiv", "geoadd": "kggk", "geodist": "kkk",
+    "georadius": "kggdU", "georadiusbymember": "kkdU", "geosearch": "kPggXddU",
+    "geosearchstore": "kkPggXddU",
 }
 
 # Others have to wait for as long as these say.
@@ -159,10 +184,18 @@ class Words:
             case "t": return random.choice((b"1", b"10", b"1000000", self.integer()))
             case "o": return self.offset()
             case "B": return random.choice((b"AND", b"OR", b"XOR", b"NOT"))
+            case "H": return b"FIELDS"
+            case "1": return b"1"
+            case "E": return random.choice((b"EX", b"PX", b"EXAT", b"PXAT"))
             case "D": return random.choice(self.dumps)
             case "N": return random.choice(self.names)
             case "S": return random.choice((b"*", b"max*", b"value-max", b"[", b"save"))
             case "M": return random.choice((b"MATCH", b"COUNT", b"ALL", b"WRITE"))
+            case "2": return b"2"
+            case "g": return random.choice((b"0", b"13.4", b"-85.05112878", b"85", b"180"))
+            case "U": return random.choice((b"m", b"km", b"ft", b"mi"))
+            case "P": return b"FROMLONLAT"
+            case "X": return b"BYBOX"
             case "F": return b" ".join(self.field(random.choice((b"SET", b"INCRBY", b"GET"))))
             case "R": return b" ".join(self.field(b"GET"))
         raise ValueError(letter)

@@ -14,20 +14,20 @@ extension Shard: KeyHost {
     private static let overloaded = ScanAnswer.failed(
         .error("OVERLOADED", .notDone, "too much work waits for the disk"))
 
-    var isStandingSure: Bool { dataPlane.isStandingSure(now: loop.now) }
+    var isEpochConfirmed: Bool { dataPlane.isEpochConfirmed(now: loop.now) }
 
     var shardCount: Int { services.shardCount }
 
     func canReach(_ node: NodeNumber) -> Bool { dataPlane.canReach(node) }
 
-    func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void) {
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {
         let services = services
         // It would show that there is nothing where something is lost.
         guard services.gaps.load(ordering: .relaxed) == 0 else { return done(.unreadable) }
         let mailbox = services.mailboxes[index]
         let done = Confined(done, to: loop)
         let flushed = Timestamp(rawValue: topology.flushStamp)
-        services.gather(origin: index, { $0.dataPlane.healing.skips(of: scan) }) {
+        services.gather(origin: index, { $0.dataPlane.skips(of: scan) }) {
             _, parts in
             let isAccepted = services.workers.submit {
                 let answer = ScanSkips(joining: parts).readPage(of: scan) {
@@ -40,7 +40,7 @@ extension Shard: KeyHost {
     }
 
     private static func readPage(
-        _ scan: KeyScan, flushed: Timestamp, _ services: NodeServices
+        _ scan: PageScan, flushed: Timestamp, _ services: NodeServices
     ) -> ScanAnswer {
         do throws(StorageError) {
             return try scan.readPage(
@@ -69,7 +69,10 @@ extension Shard: KeyHost {
             done: done)
     }
 
-    func look(at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void) {
-        ownRequests.start(.exists, on: key, consistency, self, done: done)
+    func look(
+        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+        done: @escaping (Reply) -> Void
+    ) {
+        ownRequests.start(probe, on: key, consistency, self, done: done)
     }
 }

@@ -96,11 +96,11 @@ extension Shard: PeerHost {
     private func askForTrees(_ node: NodeNumber) {
         ask(node, KeyReader.treesQuestion, timeoutMs: Self.treesTimeoutMs) { [weak self] reply in
             switch reply {
-            case .integer(let shards): self?.apply(.knowsTrees(node, shards: Int(shards)))
+            case .integer(let shards): self?.apply(.peerSupportsTrees(node, shards: Int(shards)))
             case nil:
                 self?.loop.after(ms: Self.treesPauseMs) {
                     guard let self, self.dataPlane.canReach(node),
-                        !self.dataPlane.healing.comparesTrees(with: node)
+                        !self.dataPlane.maintenanceStatus.comparesTrees(with: node)
                     else { return }
                     self.askForTrees(node)
                 }
@@ -133,7 +133,7 @@ extension Shard: PeerHost {
     func forget(_ link: LinkID) { peers.forget(link) }
 
     func hearClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
-        apply(.clockHeard(node, remoteNs: remoteNs, atNs: atNs))
+        apply(.peerClockReceived(node, remoteNs: remoteNs, atNs: atNs))
     }
 
     func hear(_ header: PeerFrameHeader, from node: NodeNumber) {

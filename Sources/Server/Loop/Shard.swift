@@ -90,7 +90,7 @@ final class Shard {
         configure(configuration)
         apply(.hintsFound(hints))
         apply(.treesFound(trees))
-        apply(.gapsFound(gaps))
+        apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
         startTimers()
@@ -117,7 +117,7 @@ final class Shard {
                 bytesMax: configuration.hintBytesMax / services.shardCount,
                 ageMsMax: UInt64(configuration.hintAgeSecondsMax) * 1000))
         apply(
-            .healingChanged(
+            .maintenanceSettingsChanged(
                 periodNs: UInt64(configuration.antiEntropySeconds) * 1_000_000_000,
                 scrubNs: UInt64(configuration.scrubSeconds) * 1_000_000_000,
                 purgeRestNs: UInt64(configuration.purgeRestSeconds) * 1_000_000_000))
@@ -174,9 +174,9 @@ final class Shard {
         ownRequests.complete(request, reply)
     }
 
-    func noteGaps() { verification.note(gaps: dataPlane.readGapCount()) }
+    func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
 
-    var moveProgress: MoveProgress { dataPlane.healing.moveProgress }
+    var moveProgress: MoveProgress { dataPlane.maintenanceStatus.moveProgress }
 
     /// Writes that clients have begun here and that are not stored yet.
     var unstoredWrites: Int {
@@ -288,7 +288,7 @@ final class Shard {
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
-        case .tellOfHints(let notice): tell(notice)
+        case .hintNotice(let notice): tell(notice)
         case .horizonMoved(let ms, let hasForgotten):
             services.noteHorizon(ms, hasForgotten: hasForgotten)
         }
@@ -317,7 +317,7 @@ final class Shard {
         case .scan(let start, let end, let limits, let token, _):
             scan(from: start, to: end, limits, token)
         case .bulk(let work, _): submit(work)
-        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .tellOfHints,
+        case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
             .heldBack:
             break
         }
@@ -421,7 +421,7 @@ final class Shard {
         late.write(closed) { mailbox.send(.lateBatchWritten(number)) }
         closed.clear()
         // Not by `judgeDisk`, which asks the storage: small batches come here, too.
-        if mustWaitForDisk { apply(.diskJudged(storingMax: 0)) }
+        if mustWaitForDisk { apply(.diskBacklogChanged(storingMax: 0)) }
     }
 
     private func noteWritten(_ number: UInt64) {
@@ -433,7 +433,7 @@ final class Shard {
     }
 
     private func requestSync() {
-        guard let number = pass.askForSync() else { return }
+        guard let number = pass.beginSync() else { return }
         services.committer.request(shard: index, batch: number, writes: unsyncedWrites)
         unsyncedWrites = 0
     }
@@ -504,7 +504,9 @@ final class Shard {
 
     private func judgeDisk() {
         isDiskBehind = isDiskBehind && services.lateWriters[index].isBusy
-        apply(.diskJudged(storingMax: mustWaitForDisk ? 0 : services.storage.storableBytesMax))
+        apply(
+            .diskBacklogChanged(storingMax: mustWaitForDisk ? 0 : services.storage.storableBytesMax)
+        )
     }
 
     private var mustWaitForDisk: Bool {
@@ -516,7 +518,7 @@ final class Shard {
         let patienceNs = UInt64(configuration.requestTimeoutMs) * 1_000_000
         let nowNs = loop.now.monotonicNs
         guard nowNs > patienceNs else { return }
-        let numbers = pass.giveUpReplies(since: nowNs - patienceNs)
+        let numbers = pass.expireReplies(since: nowNs - patienceNs)
         guard !numbers.isEmpty else { return }
         let isFull = services.storage.spaceState != .ample
         let (code, reason) =
@@ -551,7 +553,7 @@ final class Shard {
         peers.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
-        verification.report(dataPlane.healing)
+        verification.report(dataPlane.maintenanceStatus)
         apply(.epochCeilingRaised(services.epochCeiling.currentMs))
         noteReachability()
     }

@@ -1,5 +1,6 @@
 internal import MartletBuild
 internal import MartletConsensus
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -85,11 +86,16 @@ extension Node {
     }
 
     static func findTopology(
-        _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout Past,
+        _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout DirectoryHistory,
         _ description: MemberDescription, _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
-            return (stored, try findConsensus(configuration, past, stored, facts, log))
+            if let consensus = past.consensus { return (stored, consensus) }
+            let error = StorageError.corrupt(
+                reason:
+                    "\(configuration.dataDirectory): this node's Raft state is lost: start it "
+                    + "with an empty data-dir to join as a new member")
+            throw StartFailure(error.description)
         }
         if let defect = description.defect { throw StartFailure(defect) }
         try refuseOrphanedData(facts, configuration)
@@ -163,29 +169,6 @@ extension Node {
             featureLevel: level, after: before)
     }
 
-    /// A directory of the first release has no log: the member that decided alone goes on alone,
-    /// since it has the newest topology for certain, and makes the others voters.
-    private static func findConsensus(
-        _ configuration: Configuration, _ past: Past, _ topology: Topology, _ facts: NodeFacts,
-        _ log: Log
-    ) throws(StartFailure) -> RaftStored {
-        if let consensus = past.consensus { return consensus }
-        do throws(StorageError) {
-            guard let authority = try facts.soleAuthority() else {
-                throw StorageError.corrupt(
-                    reason:
-                        "\(configuration.dataDirectory): this node's Raft state is lost: start it "
-                        + "with an empty data-dir to join as a new member")
-            }
-            let consensus = RaftStored(agreedOn: topology, voters: [authority])
-            try facts.begin(topology, consensus)
-            log.info("initialized the Raft log from the stored topology", [:])
-            return consensus
-        } catch {
-            throw StartFailure(error.description)
-        }
-    }
-
     private static func refuseOrphanedData(
         _ facts: NodeFacts, _ configuration: Configuration
     ) throws(StartFailure) {
@@ -234,7 +217,7 @@ extension Node {
     }
 
     static func findNumber(
-        _ past: Past, _ topology: Topology, _ configuration: Configuration
+        _ past: DirectoryHistory, _ topology: Topology, _ configuration: Configuration
     ) throws(StartFailure) -> NodeNumber {
         if let member = topology.member(id: past.nodeID) {
             guard let reason = topology.reasonToEnd(of: member.number) else {
@@ -261,10 +244,10 @@ extension Node {
 
     static func readPast(
         _ facts: NodeFacts, _ storage: RocksDBStorage, _ log: Log
-    ) throws(StartFailure) -> Past {
-        let past: Past
+    ) throws(StartFailure) -> DirectoryHistory {
+        let past: DirectoryHistory
         do throws(StorageError) {
-            past = try Past(facts, storage, now: SystemClock.now())
+            past = try DirectoryHistory(facts, storage, now: SystemClock.now())
         } catch {
             storage.close()
             throw StartFailure(error.description)
@@ -289,7 +272,7 @@ extension Node {
     /// Ends a start that has failed before anything was served: the next one must not take it for a
     /// crash.
     static func abandon(
-        _ storage: RocksDBStorage, _ facts: NodeFacts, _ past: Past, _ log: Log
+        _ storage: RocksDBStorage, _ facts: NodeFacts, _ past: DirectoryHistory, _ log: Log
     ) {
         do throws(StorageError) {
             try facts.store(trustHorizonMs: past.life)

@@ -32,7 +32,7 @@ extension NodeServices: UpkeepServices {
             let partitioning = shard.topology.partitioning
             let own = keys.filter { shard.owns(partitioning.partition(of: $0.position)) }
             let partitions = arcs.flatMap(partitioning.partitions(of:))
-            shard.apply(.damageFound(partitions.filter(shard.owns), keys: own))
+            shard.apply(.corruptionFound(partitions.filter(shard.owns), keys: own))
             return shard.now.monotonicNs
         }
         return times?.min()
@@ -44,7 +44,7 @@ extension NodeServices: UpkeepServices {
         let found = try? collect(timeoutMs: Self.patienceMs) { shard -> [ClosedRange<Position>] in
             // What was given back may still be on its way to the disk.
             guard shard.writeStores() else { return [] }
-            let healing = shard.dataPlane.healing
+            let healing = shard.dataPlane.maintenanceStatus
             return arcs.filter { arc in
                 shard.topology.partitioning.partitions(of: arc).allSatisfy {
                     shard.isOfThisShard($0) && healing.isWhole($0, sinceNs: sinceNs)

@@ -233,7 +233,7 @@ struct NodeMetrics {
                 "Keys given a new actor because their record may lack this node's earlier dots."
             ),
             (
-                "records_healed", \.recordsHealed,
+                "records_healed", \.recordsRepaired,
                 "Unreadable records repaired from other replicas."
             ),
             ("expirations", \.expirations, "Values dropped on this node because they expired."),
@@ -254,10 +254,10 @@ struct NodeMetrics {
                 "Writes sent to a fallback node in place of an unavailable primary."
             ),
             (
-                "stand_ins", \.standIns,
+                "stand_ins", \.fallbackCommands,
                 "Commands coordinated as a fallback node because no primary was reachable."
             ),
-            ("stand_in_writes", \.standInWrites, "Writes coordinated as a fallback node."),
+            ("stand_in_writes", \.fallbackWrites, "Writes coordinated as a fallback node."),
             ("hints_stored", \.hintsStored, "Hints stored, or merged into stored hints."),
             ("hints_delivered", \.hintsDelivered, "Hints delivered and deleted."),
             ("hints_taken", \.hintsTaken, "Hints that other nodes delivered to this node."),
@@ -267,7 +267,7 @@ struct NodeMetrics {
             ),
             ("hint_ranges_dropped", \.hintRangesDropped, "Partitions whose hints were dropped."),
             (
-                "anti_entropy_questions", \.treeQuestions,
+                "anti_entropy_questions", \.treeRequests,
                 "Merkle tree requests sent to other replicas and answered."
             ),
             (
@@ -293,7 +293,7 @@ struct NodeMetrics {
             ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
             ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
             (
-                "moves_keys_shed", \.keysShed,
+                "moves_keys_shed", \.keysCleanedUp,
                 "Keys deleted because this node no longer replicates their keyspace."
             ),
             ("trees_counted", \.treesCounted, "Merkle trees rebuilt from stored data."),
@@ -361,9 +361,9 @@ struct NodeMetrics {
 
     /// What is kept for each member that was away.
     private var hints: [Metric] {
-        let figures = HintFigures.sum(readings.map(\.hints))
+        let figures = HintStatistics.sum(readings.map(\.hints))
         let nowNs = SystemClock.monotonicNs()
-        func gauge(_ name: String, _ help: String, _ value: (HintFigures) -> Double) -> Metric {
+        func gauge(_ name: String, _ help: String, _ value: (HintStatistics) -> Double) -> Metric {
             Metric(
                 name, .gauge, help,
                 figures.map { MetricSample(value($0), ["node": "\($0.target)"]) })
@@ -385,8 +385,9 @@ struct NodeMetrics {
 
     /// How far replicas are known to hold the same.
     private var repair: [Metric] {
-        let figures = RepairFigures.sum(readings.map(\.repair))
-        func gauge(_ name: String, _ help: String, _ value: (RepairFigures) -> Double) -> Metric {
+        let figures = RepairStatistics.sum(readings.map(\.repair))
+        func gauge(_ name: String, _ help: String, _ value: (RepairStatistics) -> Double) -> Metric
+        {
             Metric(
                 name, .gauge, help,
                 figures.map { MetricSample(value($0), ["node": "\($0.peer)"]) })
@@ -404,7 +405,7 @@ struct NodeMetrics {
     }
 
     private var tombstones: [Metric] {
-        let figures = PurgeFigures.sum(readings.map(\.purge))
+        let figures = PurgeStatistics.sum(readings.map(\.purge))
         return [
             .gauge(
                 "martlet_tombstones", "Tombstones of deleted and expired keys on this node.",

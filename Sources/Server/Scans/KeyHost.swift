@@ -17,17 +17,18 @@ protocol KeyHost: AnyObject {
     var shardCount: Int { get }
 
     /// Whether it is known how far the other members are.
-    var isStandingSure: Bool { get }
+    var isEpochConfirmed: Bool { get }
     func canReach(_ node: NodeNumber) -> Bool
 
     /// Reads a page of what this node holds, on a worker. One that is damaged is none.
-    func readHeld(_ scan: KeyScan, done: @escaping (ScanAnswer) -> Void)
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
     /// What this node has counted, on all its loops.
     func countHeld(_ done: @escaping (KeyCount) -> Void)
     /// Has another node carry out a command that reads only; nil where there is no answer in time.
     func ask(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void)
-    /// Whether a quorum has the key.
+    /// Runs a read of the key at a quorum.
     func look(
-        at key: [UInt8], _ consistency: Consistency, done: @escaping (Reply) -> Void)
+        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+        done: @escaping (Reply) -> Void)
 }

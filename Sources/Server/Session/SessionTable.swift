@@ -1,11 +1,12 @@
 internal import MartletEssentials
-internal import MartletPlatform
 internal import MartletRESP
 
 /// The client sessions of one loop, by number. Confined to its loop.
 struct SessionTable {
     private var sessions: [ClientSession?] = []
     private var free: [Int] = []
+    /// Closed sessions that keep their numbers, because they still get replies for orphaned plans.
+    private var lingering: [ClientSession] = []
     /// Where the sequence numbers of the next session in a place begin: after those of the last, so
     /// that a late reply finds nobody.
     private var firstSequences: [UInt32] = []
@@ -15,30 +16,34 @@ struct SessionTable {
     /// The pass in which no more clients could be closed to make room: see `relieveClients`.
     var fruitlessReliefNs: UInt64 = 0
 
-    mutating func accept(_ socket: AcceptedSocket, _ seat: ClientSeat, desk: ClientDesk) {
+    mutating func add(
+        _ stream: any ClientStream, _ seat: ClientSeat, desk: ClientDesk
+    ) -> ClientSession {
+        for session in lingering where session.orphanedPlans.isEmpty { recycle(session) }
+        lingering.removeAll { $0.orphanedPlans.isEmpty }
         let index = free.popLast() ?? sessions.count
         if index == sessions.count {
             sessions.append(nil)
             firstSequences.append(0)
         }
-        guard
-            let session = ClientSession(
-                index: index, firstSequence: firstSequences[index], socket, seat,
-                desk: desk, dirty: dirty)
-        else {
-            free.append(index)
-            return
-        }
+        let session = ClientSession(
+            index: index, firstSequence: firstSequences[index], stream, seat, desk: desk,
+            dirty: dirty)
         sessions[index] = session
         count += 1
+        return session
     }
 
     mutating func forget(_ session: ClientSession) {
-        guard sessions[session.index] === session else { return }
+        invariant(sessions[session.index] === session, "a session left its table twice")
         sessions[session.index] = nil
-        firstSequences[session.index] = session.nextSequence &+ 1
-        free.append(session.index)
         count -= 1
+        if session.orphanedPlans.isEmpty { recycle(session) } else { lingering.append(session) }
+    }
+
+    private mutating func recycle(_ session: ClientSession) {
+        firstSequences[session.index] = session.pending.nextSequence &+ 1
+        free.append(session.index)
     }
 
     func complete(_ number: UInt64, _ reply: Reply) {
@@ -50,7 +55,8 @@ struct SessionTable {
     /// from here copies the table first, since that may change it.
     @inline(__always)
     func session(of number: RequestNumber) -> ClientSession? {
-        number.session < sessions.count ? sessions[number.session] : nil
+        guard number.session < sessions.count else { return nil }
+        return sessions[number.session] ?? lingering.first { $0.index == number.session }
     }
 
     /// Whether the client that asked for this is still there.

@@ -1,5 +1,7 @@
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 
 /// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
@@ -35,6 +37,8 @@ struct Plan {
     var wishes: [Reshaping.Wish]?
     /// Whether a client scans and exports.
     var hasScans = false
+    /// Whether there are clients of collections.
+    var hasCollections = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
@@ -48,7 +52,12 @@ struct Plan {
         }
         if case .none = mistake {
             options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes)
+            hasCollections =
+                storm == nil && options.builds == nil && CollectionClients.areInRun(of: seed)
+        } else {
+            hasCollections = mistake.needs.contains(.collections)
         }
+        if hasCollections { options.featureLevel = .collections }
     }
 
     private init(dataOf seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
@@ -57,7 +66,6 @@ struct Plan {
         }
         options.seed = seed
         options.hasDetectors = true
-        options.plant(mistake)
         options.nodes = draw([1, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9], &random)
         options.n = draw([1, 2, 3, 3, 3, 3, 3, 4, 5], &random)
         options.zones = draw([0, 0, 2, 3], &random)
@@ -126,7 +134,8 @@ struct Plan {
     private mutating func drawMoves(_ seed: UInt64, _ needs: Mistake.Needs) {
         var apart = SeededRandom(seed: seed &* 3)
         let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
-        options.bounds.seedBytes = needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
+        options.bounds.streamBytes =
+            needs.contains(.noSeeds) ? 0 : needs.contains(.seeds) ? 1 : bytes
         guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
         let least = apart.oneIn(2) ? 2 : 1
         keyspaces.allowReplicas(
@@ -234,6 +243,7 @@ struct Plan {
             + "r \(options.consistency.r), w \(options.consistency.w), "
             + "pr \(options.consistency.pr), pw \(options.consistency.pw), "
             + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
-            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0); faults: \(names)"
+            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
+            + "\(hasCollections ? ", collections" : ""); faults: \(names)"
     }
 }

@@ -1,12 +1,12 @@
 internal import MartletConsensus
 internal import MartletEngine
+internal import MartletInjection
 
 /// The rules that each injected bug breaks by its nature. A rule that fails only as a side effect,
 /// such as a time limit in a cluster that the bug has confused, is not listed.
 extension PlantedBug {
-    static func rules(brokenBy bug: DeliberateBug) -> [Rule] {
+    static func rules(brokenBy bug: InjectedBug) -> [Rule] {
         switch bug {
-        case .none: []
         case .skipsTrustHorizon, .reusesDot, .standInGoesOn, .standInReusesActors: [.noDotTwice]
         // A reused dot hides a write, or leaves replicas with different values under one dot.
         case .continuesLife, .healsUnderOldActor, .evictsUnwritten:
@@ -56,7 +56,7 @@ extension PlantedBug {
     }
 
     /// Those of Merkle trees, purges, anti-entropy and moves.
-    private static func rules(brokenInBackgroundBy bug: DeliberateBug) -> [Rule] {
+    private static func rules(brokenInBackgroundBy bug: InjectedBug) -> [Rule] {
         switch bug {
         case .treesMissMerges, .treesCountTwice, .finerTreesMissStores, .treesComeLate,
             .treesOutlivePurge, .treesOutliveFlush, .countsOverStores, .trustsTreesOfDamage,
@@ -69,6 +69,8 @@ extension PlantedBug {
         case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
+        case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections:
+            [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge]
         // A request in flight brings the value back, or shows it.
         case .purgesAtOnce: [.purgedStaysGone, .plainCommands]
         // The new write takes a dot that was purged.
@@ -89,9 +91,8 @@ extension PlantedBug {
         }
     }
 
-    static func rules(brokenBy bug: DeliberateRaftBug) -> [Rule] {
+    static func rules(brokenInRaftBy bug: InjectedBug) -> [Rule] {
         switch bug {
-        case .none: []
         case .forgetsVote: [.electionSafety]
         // Two majorities need not intersect, in elections or in commits.
         case .sendsBeforeStoring, .trustsRestoredLog, .trustsFewAnswers, .changesVotersEarly,
@@ -101,6 +102,7 @@ extension PlantedBug {
             .confirmsTooMuch, .staleLeaderCommits:
             [.leaderCompleteness, .stateMachineSafety]
         case .answersAnswers: [.wellFormedProtocol]
+        default: []
         }
     }
 }

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
@@ -26,6 +27,7 @@ final class Simulation {
     private let pipelines: Pipelines?
     private let scanner: Scanner
     private var renewals: Renewals?
+    private var collections: CollectionClients?
     private let reshaping: Reshaping?
     private let upgrades: Upgrades?
     /// What happens instead in runs about agreement.
@@ -67,6 +69,7 @@ final class Simulation {
         pipelines = plan.pipelines.map { [scene] in Pipelines(scene, $0, &random) }
         scanner = Scanner(scene, &random)
         renewals = Renewals(scene.cluster, mistake)
+        collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
         reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
         upgrades = Upgrades(scene)
         storm = plan.storm.map { [scene] in
@@ -74,7 +77,7 @@ final class Simulation {
         }
         aimed = plan.aimedFaults.map { [scene, faults] in Storm(scene, $0, faults, &random) }
         self.random = random
-        checkers = [
+        let general: [any Checker] = [
             AcknowledgementChecker(), DurabilityChecker(), ConvergenceChecker(), ReadChecker(),
             CausalityChecker(), RemovalChecker(), MonotonicReadChecker(), CounterChecker(),
             ExpiryChecker(), ContextChecker(), HandoffChecker(), RefusalChecker(), OrderChecker(),
@@ -83,6 +86,7 @@ final class Simulation {
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(),
         ]
+        checkers = general + CollectionType.allCases.map { CollectionChecker($0) }
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
@@ -122,6 +126,7 @@ final class Simulation {
         for index in workload.sessions.indices { step(index) }
         pipelines?.step()
         renewals?.step()
+        collections?.step()
         if plan.hasScans { scanner.step() }
         reshaping?.step()
         upgrades?.step()
@@ -390,13 +395,13 @@ final class Simulation {
         guard !isUnverifiedAlone else { return false }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
         let aheadMs = cluster.members.flatMap { node in
-            (node.process?.shards ?? []).map(\.plane.healing.stampsAheadMs)
+            (node.process?.shards ?? []).map(\.plane.maintenanceStatus.stampsAheadMs)
         }
         var waitedMs = -Int(aheadMs.max() ?? 0)
         while let left = cluster.members.first(where: \.disk.hasTombstones) {
             guard waitedMs < Self.purgingMsMax else {
                 let obstacles = cluster.members.flatMap { node in
-                    (node.process?.shards ?? []).flatMap(\.plane.healing.heldBack)
+                    (node.process?.shards ?? []).flatMap(\.plane.maintenanceStatus.heldBack)
                 }
                 let reasons = obstacles.prefix(4).joined(separator: "; ")
                 scene.fail(.tombstonesGo, "\(left.name) has some left: \(reasons)")
@@ -426,7 +431,7 @@ final class Simulation {
         for node in cluster.members {
             for shard in 0..<cluster.shardCount(node.index) {
                 cluster.post(
-                    .healingChanged(
+                    .maintenanceSettingsChanged(
                         periodNs: periodNs, scrubNs: 2_000_000_000,
                         purgeRestNs: UInt64(cluster.options.purgeRestMs) * 1_000_000),
                     to: node.index, shard: shard)
@@ -439,14 +444,16 @@ final class Simulation {
         hurryRepair()
         var waitedMs = 0
         while !zip(cluster.members, sinceNs).allSatisfy({ node, sinceNs in
-            node.process?.shards.allSatisfy { $0.plane.healing.hasCompared(sinceNs: sinceNs) }
+            node.process?.shards.allSatisfy {
+                $0.plane.maintenanceStatus.hasCompared(sinceNs: sinceNs)
+            }
                 ?? false
         }) {
             guard waitedMs < Self.comparingMsMax else {
                 // Contexts that are cut may go on differing until the next write.
                 let left = zip(cluster.members, sinceNs).flatMap { node, sinceNs in
                     (node.process?.shards ?? []).flatMap { shard in
-                        shard.plane.healing.uncompared(sinceNs: sinceNs).map {
+                        shard.plane.maintenanceStatus.uncompared(sinceNs: sinceNs).map {
                             "\(node.name): \($0)"
                         }
                     }
@@ -477,7 +484,7 @@ final class Simulation {
             // Where contexts are cut, what was replaced may come back as a sibling when replicas
             // meet: then it takes more than one read.
             for node in scene.mayPrune ? nodes : [one] {
-                check([cluster.submit([Array("DGET".utf8), key.bytes], at: node, all)])
+                check([cluster.submit(Self.read(key, by: "DGET"), at: node, all)])
             }
             guard !isBroken else { return }
         }
@@ -485,10 +492,15 @@ final class Simulation {
         let groups = plan.isTight ? nodes.map { [$0] } : [nodes]
         for key in scene.history.keys {
             for group in groups {
-                check(group.map { cluster.submit([Array("GET".utf8), key.bytes], at: $0) })
+                check(group.map { cluster.submit(Self.read(key, by: "GET"), at: $0) })
             }
             guard !isBroken else { return }
         }
+    }
+
+    /// - Parameter command: for a string.
+    private static func read(_ key: ObjectKey, by command: String) -> [[UInt8]] {
+        [Array((CollectionKey(key) == nil ? command : "DUMP").utf8), key.bytes]
     }
 
     /// With nothing wrong any more, everything must succeed.
@@ -515,12 +527,13 @@ final class Simulation {
         exercise.faults.add(drilled)
         exercise.requests = requests
         if let pipelines { exercise.requests.add(pipelines.requests) }
+        if let collections { exercise.requests.add(collections.requests) }
         exercise.requests.add(scanner.requests)
         exercise.requests.add("changes of keyspaces", keyspaces.changes)
         for counters in counters {
             for child in Mirror(reflecting: counters).children {
                 guard let name = child.label, let count = child.value as? UInt64 else { continue }
-                exercise.engine.add(name, Int(count))
+                exercise.engine.add(ShardCounters.reportedNames[name] ?? name, Int(count))
             }
         }
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
@@ -545,4 +558,13 @@ final class Simulation {
             }
         }
     }
+}
+
+extension ShardCounters {
+    /// The JSON fields of counters whose properties have other names.
+    fileprivate static let reportedNames = [
+        "fallbackCommands": "standIns", "fallbackWrites": "standInWrites",
+        "keysCleanedUp": "keysShed", "recordsRepaired": "recordsHealed",
+        "treeRequests": "treeQuestions",
+    ]
 }

@@ -1,4 +1,5 @@
 import MartletCausality
+import MartletControlPlane
 import MartletEssentials
 import MartletHashing
 import MartletMembership
@@ -10,7 +11,7 @@ import MartletPeerProtocol
 
 extension Format {
     static let all = [
-        peerMessages, handshake, control, topology, change, keyRequest, object, contextToken, dump,
+        peerMessages, handshake, control, topology, change, keyRequest, object, contextToken,
     ]
 
     /// The payload of a frame: header and messages.
@@ -81,12 +82,11 @@ extension Format {
         let words = bytes.split(separator: 0, omittingEmptySubsequences: false).map { Array($0) }
         _ = KeyRequest.key(ofForwarded: words)
         guard case .key(let request) = Invocation.interpret(arguments: words) else { return nil }
-        switch request.operation {
-        case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport: break
-        default:
+        if request.operation.engineOperation == nil {
             for view in Samples.views {
                 // An APPEND or a SETRANGE may ask for much.
-                _ = request.operation.evaluate(current: view, nowMs: 10, valueSizeMax: 1 << 12)
+                _ = request.operation.evaluate(
+                    EvaluationInput(string: view, nowMs: 10, valueSizeMax: 1 << 12))
             }
         }
         return Array(request.arguments.joined(separator: [0]))
@@ -123,19 +123,6 @@ extension Format {
             Samples.use(object)
         }
         return ContextToken.encode(seen, of: Samples.key)
-    }
-
-    private static let dump = Format(
-        name: "dumps", samples: Samples.dumps,
-        seal: { bytes in
-            var sealed = Array(bytes.dropLast(8))
-            sealed.appendLittleEndian(CRC64.checksum(sealed, in: 0..<sealed.count))
-            return sealed
-        }
-    ) { bytes in
-        // A value may be far larger than its compressed form, so the size is bounded here.
-        guard let value = try? Dump.decode(bytes, valueSizeMax: bytes.count) else { return nil }
-        return Dump.encode(value)
     }
 
     private static func encoded(_ encode: (inout [UInt8]) -> Void) -> [UInt8] {

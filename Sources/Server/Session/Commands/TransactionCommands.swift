@@ -81,13 +81,15 @@ struct TransactionCommands: CommandHandler {
     /// What `EXEC` needs to know of a command is found out now: at its turn there may be a hundred
     /// thousand of them.
     private func queued(_ invocation: MartletCommands.Invocation) -> QueuedTransaction.Command {
-        let words = (0..<session.parser.argumentCount).map { session.parser.argument($0) }
+        let words = (0..<session.input.parser.argumentCount).map {
+            session.input.parser.argument($0)
+        }
         var slot: UInt16?
         var consistency: ConsistencyOverride?
         if case .key(let request) = invocation {
             slot = Position(of: request.key).slot
             consistency = request.consistency
-        } else {
+        } else if !CommandUse.readsUnnamedKeys(ArgumentList(words)) {
             let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
             slot = slots.first.flatMap { first in slots.allSatisfy { $0 == first } ? first : nil }
         }

@@ -1,0 +1,39 @@
+internal import MartletCommands
+
+/// Decides which commands on large values wait for a later pass of the event loop, and when that
+/// pass is due.
+///
+/// Counting the bits of 16 MiB takes as long as thousands of ordinary commands, and every client of
+/// the loop waits meanwhile. So once a pass has processed enough bytes (`WorkMeter`), further large
+/// commands are postponed, and small ones go on. For a while after that, the largest always wait
+/// for the end of a pass. Large writes also wait while the disk is behind, in a line of their own.
+struct HeavyWork: Sendable {
+    /// Between two turns: the resolution of the server's timers.
+    private static let pauseNs: UInt64 = 1_000_000
+
+    /// When the next turn is due; .max while no lane waits.
+    private(set) var wakeNs = UInt64.max
+    private var pausedUntilNs: UInt64 = 0
+
+    /// The line in which a command waits; nil if it runs now.
+    ///
+    /// - Parameter size: of its object; nil until that is loaded.
+    static func line(for operation: Operation, size: Int?, hasTurn: Bool, _ meter: WorkMeter)
+        -> Line?
+    {
+        let work = operation.workload(onValueOf: size ?? 0)
+        if operation.kind != .read, work >= meter.writeMax { return .disk }
+        if hasTurn { return nil }
+        if meter.isSpent { return work >= meter.bounds.workMin ? .nextPass : nil }
+        return meter.isWary && size != nil && work >= meter.bounds.lastMin ? .nextPass : nil
+    }
+
+    mutating func noteWaiting(nowNs: UInt64) { wakeNs = min(wakeNs, max(nowNs, pausedUntilNs)) }
+
+    mutating func noteDiskCaughtUp(nowNs: UInt64) { wakeNs = min(wakeNs, nowNs) }
+
+    mutating func endTurn(nowNs: UInt64, awaitsPass: Bool, awaitsDisk: Bool) {
+        pausedUntilNs = nowNs + Self.pauseNs
+        wakeNs = awaitsPass ? pausedUntilNs : awaitsDisk ? nowNs + 10 * Self.pauseNs : .max
+    }
+}

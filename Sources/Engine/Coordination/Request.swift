@@ -1,0 +1,50 @@
+internal import MartletCausality
+public import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+public import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+public import MartletRecords
+
+/// A client's command on one key, as a session submits it.
+public struct Request: Sendable {
+    /// Whom to answer. Client numbers are the server's and come back in `reply`.
+    public enum Origin: Sendable, Hashable {
+        case client(UInt64)
+        case peer(LinkID, id: UInt64)
+        /// A part of the transaction that this shard runs on keys of the slot.
+        case transaction(slot: UInt16, number: UInt32)
+
+        var source: RequestSource {
+            switch self {
+            case .client(let number): .client(number >> 32)
+            case .peer(let link, _): .peer(link)
+            case .transaction(let slot, _): .transaction(slot: slot)
+            }
+        }
+    }
+
+    public var origin: Origin
+    public var key: ObjectKey
+    public var operation: Operation
+    public var consistency: Consistency
+    /// A write must not start from this time on, by this node's monotonic clock: the node that
+    /// forwarded it has stopped waiting.
+    public var beginByNs: UInt64 = .max
+
+    public init(origin: Origin, key: ObjectKey, operation: Operation, consistency: Consistency) {
+        self.origin = origin
+        self.key = key
+        self.operation = operation
+        self.consistency = consistency
+    }
+
+    /// Only a client's own node forwards its commands, so that none travels in circles.
+    var mayBeForwarded: Bool {
+        switch origin {
+        case .client: true
+        case .peer, .transaction: false
+        }
+    }
+}

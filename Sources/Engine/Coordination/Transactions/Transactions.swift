@@ -1,0 +1,151 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// The running transactions of a shard, at most one per slot, and whose turn it is.
+///
+/// Other commands on the slot wait in their key queues (`Line.transaction`). That isolates a
+/// transaction at this coordinator only, and a command that fails undoes none before it.
+struct Transactions: Sendable {
+    struct Running: Sendable {
+        let command: PendingCommand
+        var run: TransactionRun
+        /// What the replies of its parts wait for.
+        var hold = Hold.none
+        /// See `PinnedSlots`.
+        var isPinned = false
+    }
+
+    enum Action {
+        case submit(Request)
+        /// Report with `noteBusy` on which of these keys earlier commands are still in flight.
+        case findBusy(slot: UInt16, keys: [[UInt8]])
+        case finish(Running, Reply)
+        /// The slot is free: advance its next lane, and report that with `noteReleased`.
+        case release(slot: UInt16)
+    }
+
+    /// Commands that are started in one pass: some 5 ms.
+    private static let startedMax = 1024
+
+    /// By slot. Looked up, or iterated in sorted order.
+    private var running: [UInt16: Running] = [:]
+    /// Slots that can take a step. A slot may be listed twice.
+    private var due: [UInt16] = []
+    /// Slots whose transaction computes for several passes. Only the first goes on, once per pass,
+    /// since each may need much memory.
+    private var yielded: [UInt16] = []
+    private var resumed: UInt16?
+    private var hasResumed = false
+    private var parts = FIFO<Request>()
+    private var startedCount = 0
+
+    @inline(__always) var isEmpty: Bool { running.isEmpty }
+    /// Whether one goes on in the next pass at the latest.
+    @inline(__always) var hasMore: Bool { !due.isEmpty || !yielded.isEmpty }
+
+    @inline(__always)
+    var isDue: Bool {
+        !parts.isEmpty
+            || startedCount < Self.startedMax && (!due.isEmpty || !hasResumed && !yielded.isEmpty)
+    }
+
+    func isRunning(_ slot: UInt16) -> Bool { running[slot] != nil }
+
+    mutating func beginPass() { (hasResumed, startedCount) = (false, 0) }
+
+    mutating func start(_ command: PendingCommand, _ transaction: SlotTransaction) {
+        let slot = command.request.key.position.slot
+        invariant(!isRunning(slot), "two transactions run on one slot")
+        running[slot] = Running(command: command, run: TransactionRun(transaction))
+        due.append(slot)
+    }
+
+    /// Nil when that is all for this pass.
+    mutating func next(nowNs: UInt64) -> Action? {
+        while parts.isEmpty, let slot = nextDue() {
+            guard let step = running[slot]?.run.advance() else { return .release(slot: slot) }
+            switch step {
+            case .wait: continue
+            case .rest:
+                yielded.insert(slot, at: slot == resumed ? 0 : yielded.count)
+            case .look(let commands):
+                startedCount += commands.count / 8
+                due.append(slot)
+                return .findBusy(
+                    slot: slot, keys: commands.flatMap { CommandTable.keys(in: $0.words) })
+            case .begin(let more):
+                startedCount += more.count
+                due.append(slot)
+                for part in more { parts.append(request(for: part, slot, nowNs: nowNs)) }
+            case .finished(let reply):
+                due.append(slot)
+                if slot == resumed { resumed = nil }
+                return running.removeValue(forKey: slot).map { .finish($0, reply) }
+            }
+        }
+        return parts.popFirst().map(Action.submit)
+    }
+
+    private mutating func nextDue() -> UInt16? {
+        guard startedCount < Self.startedMax else { return nil }
+        if let slot = due.popLast() { return slot }
+        guard !hasResumed, !yielded.isEmpty else { return nil }
+        (hasResumed, resumed) = (true, yielded.removeFirst())
+        return resumed
+    }
+
+    private func request(for part: TransactionRun.Part, _ slot: UInt16, nowNs: UInt64) -> Request {
+        guard let whole = running[slot]?.command else { fatalError("no transaction is running") }
+        var consistency = whole.request.consistency.replaced(by: part.quorums)
+        let leftMs = (whole.deadlineNs - min(nowNs, whole.deadlineNs)) / 1_000_000
+        consistency.timeoutMs = UInt32(clamping: max(1, leftMs))
+        var request = Request(
+            origin: .transaction(slot: slot, number: part.number), key: ObjectKey(part.request.key),
+            operation: part.request.operation, consistency: consistency)
+        request.beginByNs = whole.request.beginByNs
+        return request
+    }
+
+    mutating func noteBusy(_ slot: UInt16, _ keys: [[UInt8]]) { running[slot]?.run.noteBusy(keys) }
+
+    mutating func noteReleased(_ slot: UInt16, commands: Int) {
+        startedCount += commands
+        due.append(slot)
+    }
+
+    mutating func noteReply(_ slot: UInt16, _ number: UInt32, _ reply: Reply, after hold: Hold) {
+        guard let isDue = running[slot]?.note(number, reply, after: hold) else {
+            fatalError("a transaction has ended before its parts")
+        }
+        if isDue { due.append(slot) }
+    }
+
+    /// Pins the transactions that the change concerns, and returns the slots that are new to that.
+    mutating func pin(_ change: Routing.Change) -> [UInt16] {
+        let slots = running.keys.sorted().filter {
+            change.concerns(slot: $0) && running[$0]?.isPinned == false
+        }
+        for slot in slots { running[slot]?.isPinned = true }
+        return slots
+    }
+
+    /// Fails the unstarted commands of the transactions that the change concerns. Returns their
+    /// slots.
+    mutating func abandon(_ change: Routing.Change) -> [UInt16] {
+        let slots = running.keys.sorted().filter { change.concerns(slot: $0) }
+        for slot in slots { running[slot]?.run.abandon(CoordinationError.abandoned) }
+        return slots
+    }
+}
+
+extension Transactions.Running {
+    fileprivate mutating func note(_ number: UInt32, _ reply: Reply, after hold: Hold) -> Bool {
+        run.note(number, reply)
+        self.hold.batch = max(self.hold.batch, hold.batch)
+        self.hold.isDurable = self.hold.isDurable || hold.isDurable
+        return run.isDue
+    }
+}

@@ -1,0 +1,108 @@
+public import MartletEssentials
+public import MartletMembership
+package import MartletObjects
+package import MartletRecords
+
+/// What the server reads between events.
+extension DataPlane {
+    public var counters: ShardCounters { context.counters }
+
+    public var vnodes: Vnodes { store.vnodes }
+
+    /// The server reports foreground latencies to it; without them it allows full speed.
+    public var pacer: Pacer {
+        get { context.pacer }
+        _modify { yield &context.pacer }
+    }
+
+    /// The highest actor epoch, which a clean stop stores as the next trust horizon's floor.
+    public var epochReachedMs: UInt64 { store.dots.epochReachedMs }
+
+    public var trustHorizonMs: UInt64 { store.dots.trustHorizonMs }
+
+    /// After a clean stop, the next run must not reuse actors below this epoch.
+    public var horizonAtStopMs: UInt64 { store.dots.horizonAtStopMs }
+
+    public var epoch: UInt64 { context.routing.epoch }
+
+    public func canReach(_ node: NodeNumber) -> Bool { context.routing.canReach(node) }
+
+    /// Whether the topology epoch is confirmed, so that commands may run.
+    public func isEpochConfirmed(now: Now) -> Bool {
+        context.confirmation.isFresh && now.monotonicNs < coordination.confirmedUntilNs
+            || context.routing.isAlone
+    }
+
+    /// Bytes of decoded objects held in memory.
+    public var cacheBytes: Int { store.cache.bytes }
+
+    public var parkedCount: Int { store.loads.count }
+
+    /// Bytes of the writes in flight and of their waiters.
+    public var writeBytes: Int { coordination.writeBytes }
+
+    /// Requests that wait for replicas, the disk or other requests.
+    public var inFlightCount: Int { coordination.inFlightCount }
+
+    /// Whether any command or transaction is being coordinated or forwarded here.
+    public var isCoordinating: Bool { coordination.isBusy }
+
+    /// Requests in flight that may write. Takes linear time.
+    public var writesInFlightCount: Int { coordination.writesCount }
+
+    public var admission: Admission {
+        get { coordination.admission }
+        _modify { yield &coordination.admission }
+    }
+
+    /// Whether an admitted command may still time out before it starts.
+    public mutating func isAwaitingBegin(atNs nowNs: UInt64) -> Bool {
+        coordination.latestBeginNs > nowNs
+    }
+
+    /// Whether this node's own clock can be trusted with coordinating.
+    public var clockJudgement: ClockJudgement { coordination.clockJudgement }
+
+    /// Whether client writes are paused for a membership decision.
+    public var areWritesHeld: Bool { coordination.areWritesHeld }
+
+    /// Too expensive for every pass.
+    public var maintenanceStatus: MaintenanceStatus {
+        MaintenanceStatus(
+            maintenance: maintenance, inFlight: coordination, store: store, context: context)
+    }
+
+    /// What a page of `scan` need not read of this shard's partitions.
+    public func skips(of scan: PageScan) -> ScanSkips {
+        ScanSkips(scan, store.trees.whole, store.vnodes, context)
+    }
+
+    /// Partitions that are not served because they are unverified.
+    public mutating func readUnverifiedCount() -> Int { context.routing.unverified.unservedCount }
+
+    /// Whether stores wait for `closeBatch`.
+    public var hasOpenBatch: Bool { context.batches.hasStores }
+    public mutating func readHasOpenBatch() -> Bool { context.batches.hasStores }
+
+    /// When a request or background work next needs `ticked`; .max for never. Read it at the end of
+    /// a pass, so that requests answered in time cost no timer.
+    public var nextWakeNs: UInt64 {
+        min(coordination.wakeNs, maintenance.wakeNs)
+    }
+
+    /// The `read…` accessors are mutating so that calling them does not copy the data plane.
+    public mutating func readNextWakeNs() -> UInt64 { nextWakeNs }
+
+    /// When `ticked` may take long, since commands on large values wait for it; .max for never.
+    public mutating func readHeavyWorkNs() -> UInt64 { coordination.heavyWorkWakeNs }
+
+    /// For the simulator: what still holds something although every command has been answered.
+    package var leftovers: [String] {
+        coordination.leftovers + (store.cache.hasPins ? ["pinned cache entries"] : [])
+    }
+
+    /// For the simulator: the object of a key if it is in memory. Counts as a use.
+    package mutating func cached(_ key: ObjectKey) -> Object? {
+        store.peek(key).map { store.copy(of: $0) }
+    }
+}

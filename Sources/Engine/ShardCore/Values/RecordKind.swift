@@ -1,0 +1,42 @@
+package import MartletAntiEntropy
+internal import MartletInjection
+package import MartletObjects
+package import MartletPlacement
+package import MartletRecords
+
+/// What a record of the objects family is, by its name. Switch over it exhaustively, so that a new
+/// kind makes the compiler list every place that has to handle it.
+enum RecordKind {
+    case head(ObjectKey)
+    /// Malformed, or of a kind that this build does not write.
+    case unknown
+
+    init(of name: [UInt8]) { self = (try? RecordKey.parseHead(name)).map(Self.head) ?? .unknown }
+}
+
+/// A half-open range of record keys.
+struct KeyRange: Sendable, Equatable {
+    let from: [UInt8]
+    let to: [UInt8]
+}
+
+extension Object {
+    /// The key's Merkle digest; never `.none`.
+    package func digest(at position: Position) -> KeyMark {
+        digest(at: position, fingerprint: lastingFingerprint)
+    }
+
+    func digest(at position: Position, fingerprint: UInt64) -> KeyMark {
+        let mixed = (fingerprint ^ position.rawValue) &* 0x9E37_79B9_7F4A_7C15
+        if injected(.purgesLiveCollections), needsCollections {
+            return KeyMark(value: mixed | 1, isTombstone: true)
+        }
+        return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: lifetime == .over)
+    }
+
+    /// `.none` for a corrupt record.
+    package static func digest(of record: Record) -> KeyMark {
+        guard let object = try? Object(decoding: record.value) else { return .none }
+        return object.digest(at: RecordKey.position(of: record.key))
+    }
+}
