@@ -211,10 +211,8 @@ struct Governance {
     /// - Parameter stranger: what a process says that was started in the place of a member, on
     ///   another disk: it has to be refused.
     func join(_ index: Int, at seed: Int, as stranger: MemberDescription? = nil) {
-        var id = cluster.drawProposalID()
-        if cluster.options.builds != nil {
-            id = ProposalID(joiningUpTo: cluster[index].highestLevel, random: id.rawValue)
-        }
+        let id = ProposalID(
+            joiningUpTo: cluster[index].highestLevel, random: cluster.drawProposalID().rawValue)
         let description = stranger ?? cluster[index].description
         cluster.observer?(.proposed(id, .join(description), mayBeMade: stranger == nil))
         let message = ControlMessage.joinRequest(id, description)

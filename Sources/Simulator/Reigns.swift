@@ -39,6 +39,24 @@ struct Reigns {
         since(operation).contains { $0.topology.replicas(of: operation.key).transfer != nil }
     }
 
+    /// The periods in which quorum reads of one key need not be monotonic: from a write of unknown
+    /// outcome that a move's verification may have missed, until reads ask only the new replicas.
+    /// Such a write can be on a majority of one replica set and not of the other.
+    func unverifiedWritePeriods(_ operations: [History.Operation]) -> [Range<UInt64>] {
+        operations.filter(\.isWriteOfUnknownOutcome).compactMap { write in
+            let timeoutNs = UInt64(write.consistency.timeoutMs) * 1_000_000
+            let endedNs = write.endedNs ?? write.startedNs + timeoutNs
+            func isSwitching(_ reign: Reign) -> Bool {
+                let stage = reign.topology.replicas(of: write.key).transfer?.stage
+                return stage == .filling || stage == .serving
+            }
+            let move = since(write).drop { !isSwitching($0) }
+            guard let first = move.first, first.sinceNs <= endedNs else { return nil }
+            let endNs = move.first { !isSwitching($0) }?.sinceNs ?? .max
+            return write.startedNs..<max(write.startedNs, endNs)
+        }
+    }
+
     /// Its node may not have heard of the newest one then.
     private func since(_ operation: History.Operation?) -> ArraySlice<Reign> {
         let (startedNs, epoch) = (operation?.startedNs ?? 0, operation?.epoch ?? 0)

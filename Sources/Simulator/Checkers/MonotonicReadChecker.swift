@@ -117,7 +117,10 @@ final class MonotonicReadChecker: Checker {
         let primaries = scene.replicas(of: read.key).count
         let asked = read.consistency.bounded(by: primaries)
         // In other reads the repair comes after the answer.
-        if asked.r > primaries / 2 { raise(read.key, context, heldBy: asked.pr, primaries) }
+        guard asked.r > primaries / 2 else { return }
+        let operations = scene.history.operations(on: read.key)
+        if read.overlaps(scene.cluster.reigns.unverifiedWritePeriods(operations)) { return }
+        raise(read.key, context, heldBy: asked.pr, primaries)
     }
 
     private func noteWrite(_ write: History.Operation, _ scene: Scene) {

@@ -51,8 +51,12 @@ final class PlainChecker: Checker {
     static func records(of key: ObjectKey, _ scene: Scene) -> [CommandRecord] {
         let operations = scene.history.operations(on: key)
         let replicas = scene.cluster.reigns.replicaCounts(of: key, since: operations.first)
-        return operations.map { record(of: $0, replicas, scene) }
-            + scene.flushes.all.map { record(of: $0, key, scene) }
+        let periods = scene.cluster.reigns.unverifiedWritePeriods(operations)
+        return operations.map { operation in
+            var record = record(of: operation, replicas, scene)
+            if operation.overlaps(periods) { (record.numbers.r, record.numbers.pr) = (1, 0) }
+            return record
+        } + scene.flushes.all.map { record(of: $0, key, scene) }
     }
 
     static func damagedNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {

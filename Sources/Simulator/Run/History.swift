@@ -1,4 +1,5 @@
 internal import MartletCausality
+internal import MartletCommands
 internal import MartletEngine
 internal import MartletObjects
 internal import MartletRESP
@@ -33,6 +34,15 @@ struct History {
 
         var isRefused: Bool {
             if case .refused = outcome { true } else { false }
+        }
+
+        var isWriteOfUnknownOutcome: Bool {
+            guard case .unknown = outcome else { return false }
+            return CommandTable.find(words[0])?.flags.contains(.write) ?? false
+        }
+
+        func overlaps(_ periods: [Range<UInt64>]) -> Bool {
+            periods.contains { startedNs < $0.upperBound && $0.lowerBound <= endedNs ?? .max }
         }
     }
 
