@@ -1,3 +1,4 @@
+internal import MartletEngine
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
