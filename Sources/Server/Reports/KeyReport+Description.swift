@@ -61,7 +61,7 @@ extension KeyReport.Replica.Object {
     }
 }
 
-extension KeyDescription.Silence {
+extension KeyDescription.UnknownReason {
     fileprivate var text: String {
         switch self {
         case .unreachable: "cannot be reached"
