@@ -105,10 +105,10 @@ public struct EvaluationInput: Sendable {
 
     /// Rejects a write that would take a collection beyond its bounds. Removals always pass.
     @inline(never)
-    func checkBounds(ofCollectionAfter mutation: Mutation) throws(CommandFailure) {
+    func checkBounds(ofCollectionAfter mutation: Mutation, sizeMax: Int) throws(CommandFailure) {
         let object = typed?.object ?? Object()
-        if object.wouldExceed(valueSizeMax, after: mutation, nowMs: nowMs) {
-            throw .collectionTooLarge(sizeMax: valueSizeMax)
+        if object.wouldExceed(sizeMax, after: mutation, nowMs: nowMs) {
+            throw .collectionTooLarge(sizeMax: sizeMax)
         }
         if case .edit(let edits) = mutation, edits.isRemoval { return }
         guard object.hasRoomForElementWrite else {

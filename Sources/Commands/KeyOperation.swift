@@ -20,6 +20,8 @@ struct KeyOperation: Sendable {
         static let showsContext = Traits(rawValue: 1 << 3)
         /// The client supplies the context to supersede, so no replica has to be read.
         static let suppliesContext = Traits(rawValue: 1 << 4)
+        /// Undoes a removal, so it may take a collection past `value-max`.
+        static let undoesRemoval = Traits(rawValue: 1 << 5)
     }
 
     let kind: Operation.Kind

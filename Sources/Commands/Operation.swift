@@ -129,7 +129,9 @@ public enum Operation: Sendable, Equatable {
             case .command(let command):
                 let outcome = try command.body.evaluate(input)
                 if let mutation = outcome.mutation, mutation.writesCollection {
-                    try input.checkBounds(ofCollectionAfter: mutation)
+                    let isUndo = command.body.traits.contains(.undoesRemoval)
+                    let sizeMax = isUndo ? Object.payloadSizeMax : input.valueSizeMax
+                    try input.checkBounds(ofCollectionAfter: mutation, sizeMax: sizeMax)
                 }
                 return outcome
             }

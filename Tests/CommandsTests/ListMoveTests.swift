@@ -74,8 +74,23 @@ import Testing
         #expect(push.0?.outcome == .unknown && push.from == list("ab") && push.to == list("a"))
     }
 
+    @Test func `the element is put back into a list that has filled up meanwhile`() throws {
+        var store = ModelStore(nowMs: 1)
+        let large = [UInt8](repeating: 0, count: ModelStore.valueSizeMax * 2 / 3)
+        let push = Operation("RPUSH", arguments: [large])
+        let (from, to) = (Array("from".utf8), Array("to".utf8))
+        for key in [from, to] { _ = store.run(KeyRequest(key: key, operation: push)) }
+        var mover = try Mover()
+        for _ in 0..<2 { mover.step { store.run($0) } }
+        let refill = store.run(KeyRequest(key: from, operation: push))
+        while mover.result == nil { mover.step { store.run($0) } }
+        let length = store.run(line: "LLEN from")
+        #expect(refill == .integer(1) && length == .integer(2))
+        #expect(mover.result?.errorLine?.outcome == .notDone)
+    }
+
     @Test func `an element that cannot be put back is in the error`() throws {
-        let (error, from, _) = try move(["rpush": Self.refused, "lpush": Self.refused])
+        let (error, from, _) = try move(["rpush": Self.refused, "martlet.return": Self.refused])
         #expect(error?.outcome == .partlyDone && from == list("b"))
         #expect(error?.message.hasSuffix("\"a\"") == true)
     }

@@ -39,6 +39,12 @@ struct ListMove: MultiKeyCommand {
             summary: "Pop a list element that may have to be put back",
             isInternal: true,
             run: .key(take)),
+        CommandSpec(
+            "martlet.return", arity: 4, type: type, since: "0.2.0", flags: [.write, .denyoom],
+            keys: [KeySpec(at: 1, [.readWrite, .insert])],
+            summary: "Put back a list element, even if the list is full",
+            isInternal: true,
+            run: .key(putBack)),
     ]
 
     private static let attemptsMax = 3
@@ -109,7 +115,8 @@ struct ListMove: MultiKeyCommand {
     {
         if case .bulk(let element) = reply {
             stage = .pushing(element)
-            return Self.push(element, to: destination, at: ends.to)
+            let push = Operation(ends.to == .left ? "LPUSH" : "RPUSH", arguments: [element])
+            return .each([destination], push)
         }
         if case .array(let parts) = reply, case .bulk(let other) = parts.first {
             return pop(expecting: attempt < Self.attemptsMax ? other : nil, attempt: attempt + 1)
@@ -124,13 +131,8 @@ struct ListMove: MultiKeyCommand {
         -> MultiKeyPlan.Step
     {
         stage = .restoring(element, cause: cause, attempt: attempt)
-        return Self.push(element, to: source, at: ends.from)
-    }
-
-    private static func push(_ element: [UInt8], to key: [UInt8], at end: ListEnd)
-        -> MultiKeyPlan.Step
-    {
-        .each([key], Operation(end == .left ? "LPUSH" : "RPUSH", arguments: [element]))
+        let arguments = [Array(ends.from.rawValue.utf8), element]
+        return .each([source], Operation("martlet.return", arguments: arguments))
     }
 
     // MARK: Errors
@@ -187,6 +189,18 @@ struct ListMove: MultiKeyCommand {
             let indices = from.indices(1, of: list)
             let element = list.element(at: indices.lowerBound)
             return Outcome(.bulk(element), .edit(.list([.remove(indices), to.push([element])])))
+        }
+    }
+
+    /// `martlet.return key end element` pushes regardless of `value-max`: other clients may have
+    /// filled the list since the pop, and merges may have taken it past the limit before.
+    private static func putBack(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
+        let end = try ListEnd(arguments.keyword(2))
+        let element = arguments.argument(3)
+        return KeyOperation(.readModifyWrite, payloadSize: element.count, traits: .undoesRemoval) {
+            input throws(CommandFailure) in
+            let count = try input.list()?.count ?? 0
+            return Outcome(.integer(Int64(count + 1)), .edit(.list([end.push([element])])))
         }
     }
 
