@@ -17,10 +17,10 @@ struct ValueReader: Sendable {
     init(_ keys: [[UInt8]]) { unread = keys[...] }
 
     /// The requests for the next keys; nil after the last.
-    mutating func next() -> MultiKeyPlan.Step? {
+    mutating func next(keysMax: Int = .max) -> MultiKeyPlan.Step? {
         guard !unread.isEmpty else { return nil }
         let count = largest.map { min(Self.keysAtOnceMax, Self.bytesAtOnceMax / $0) }
-        let batch = unread.prefix(max(1, count ?? Self.keysAtFirst))
+        let batch = unread.prefix(max(1, min(keysMax, count ?? Self.keysAtFirst)))
         unread = unread.dropFirst(batch.count)
         return .each(Array(batch), Operation("martlet.read"))
     }

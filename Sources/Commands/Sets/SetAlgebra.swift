@@ -88,12 +88,9 @@ struct SetAlgebra: MultiKeyCommand {
 
     private enum Stage: Sendable { case sizing, combining, storing }
 
-    /// Limits of one step, which takes at least one key.
     private static let sizesAtOnceMax = 4096
-    private static let keysAtOnceMax = 64
-    private static let membersAtOnceMax = 8192
-    /// Of a union, as `Value.storedSize` counts.
-    private static let resultSizeMax = 512 << 20
+    /// What a member of the result counts towards the budget in each step that looks through it.
+    private static let narrowingCost = 16
 
     private let combining: Operator
     private let output: Output
@@ -104,9 +101,9 @@ struct SetAlgebra: MultiKeyCommand {
     private var unread: ArraySlice<Int> = []
     private var result: [[UInt8]] = []
     private var hasBase = false
-    /// For a union: the members of `result`, and their size.
+    /// For a union: the members of `result`.
     private var seen: Set<[UInt8]> = []
-    private var resultSize = 0
+    private var budget = SourceBudget()
 
     private init(_ combining: Operator, _ output: Output, keys: [[UInt8]]) {
         self.combining = combining
@@ -145,6 +142,14 @@ struct SetAlgebra: MultiKeyCommand {
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        do {
+            return try step(replies)
+        } catch {
+            return .finished(.error(error.text))
+        }
+    }
+
+    private mutating func step(_ replies: [Reply]) throws(CommandFailure) -> MultiKeyPlan.Step {
         switch stage {
         case .sizing:
             sizes += replies.map { if case .integer(let size) = $0 { Int(size) } else { 0 } }
@@ -152,16 +157,13 @@ struct SetAlgebra: MultiKeyCommand {
                 let batch = keys[sizes.count...].prefix(Self.sizesAtOnceMax)
                 return .each(Array(batch), Operation("SCARD"))
             }
+            if combining == .union { try SourceBudget.check(elements: sizes.reduce(0, +)) }
             unread = readingOrder[...]
             stage = .combining
-        case .combining: combine(replies)
+        case .combining: try combine(replies)
         case .storing: return .finished(.integer(Int64(result.count)))
         }
-        guard resultSize <= Self.resultSizeMax else {
-            let sizeMax = Self.resultSizeMax
-            return .finished(.error("ERR union exceeds maximum allowed size (\(sizeMax) bytes)"))
-        }
-        let requests = nextRequests()
+        let requests = try nextRequests()
         return requests.isEmpty ? finish() : .requests(requests)
     }
 
@@ -176,16 +178,17 @@ struct SetAlgebra: MultiKeyCommand {
         }
     }
 
-    private mutating func nextRequests() -> [KeyRequest] {
+    private mutating func nextRequests() throws(CommandFailure) -> [KeyRequest] {
         let narrows = combining != .union
         if narrows, hasBase, result.isEmpty { return [] }
-        let keysMax = narrows && !hasBase ? 1 : Self.keysAtOnceMax
+        let keysMax = narrows && !hasBase ? 1 : SourceBudget.keysAtOnceMax
         var requests: [KeyRequest] = []
         var members = 0
-        while requests.count < keysMax, members < Self.membersAtOnceMax,
+        while requests.count < keysMax, members < SourceBudget.elementsAtOnceMax,
             let index = unread.popFirst()
         {
             let probes = narrows && hasBase && sizes[index] > result.count
+            if probes { try budget.spend(bytes: Value.set(result).storedSize) }
             let operation =
                 probes ? Operation("SMISMEMBER", arguments: result) : Operation("SMEMBERS")
             requests.append(KeyRequest(key: keys[index], operation: operation))
@@ -194,42 +197,38 @@ struct SetAlgebra: MultiKeyCommand {
         return requests
     }
 
-    private mutating func combine(_ replies: [Reply]) {
-        if combining == .union {
-            for reply in replies {
-                let added = reply.items.map(\.bulkBytes).filter { seen.insert($0).inserted }
-                resultSize += Value.set(added).storedSize
-                result += added
-            }
-        } else if hasBase {
-            narrow(by: replies)
-        } else {
-            result = replies[0].items.map(\.bulkBytes)
-            hasBase = true
+    private mutating func combine(_ replies: [Reply]) throws(CommandFailure) {
+        if hasBase { return try narrow(by: replies) }
+        for reply in replies {
+            let members = reply.items.map(\.bulkBytes)
+            try budget.spend(bytes: Value.set(members).storedSize)
+            result += combining == .union ? members.filter { seen.insert($0).inserted } : members
         }
+        hasBase = combining != .union
     }
 
     /// Each reply lists a source's members, or has a flag for each member of `result`.
-    private mutating func narrow(by replies: [Reply]) {
-        var isKept = [Bool](repeating: true, count: result.count)
+    private mutating func narrow(by replies: [Reply]) throws(CommandFailure) {
+        try budget.spend(bytes: Self.narrowingCost * result.count)
+        // In how many of these sources each member is.
+        var hits = [Int](repeating: 0, count: result.count)
         var places: [[UInt8]: Int]?
         for items in replies.map(\.items) {
-            var isPresent = [Bool](repeating: false, count: result.count)
             if case .integer = items.first {
-                for (place, flag) in zip(result.indices, items) {
-                    isPresent[place] = flag == .integer(1)
+                for (place, flag) in zip(result.indices, items) where flag == .integer(1) {
+                    hits[place] += 1
                 }
-            } else {
-                places = places ?? Dictionary(zip(result, result.indices)) { first, _ in first }
-                for item in items {
-                    if let place = places?[item.bulkBytes] { isPresent[place] = true }
-                }
+                continue
             }
-            for place in result.indices where isPresent[place] == (combining == .difference) {
-                isKept[place] = false
+            let members = items.map(\.bulkBytes)
+            try budget.spend(bytes: Value.set(members).storedSize)
+            places = places ?? Dictionary(zip(result, result.indices)) { first, _ in first }
+            for member in members {
+                if let place = places?[member] { hits[place] += 1 }
             }
         }
-        result = result.indices.filter { isKept[$0] }.map { result[$0] }
+        let required = combining == .difference ? 0 : replies.count
+        result = result.indices.filter { hits[$0] == required }.map { result[$0] }
     }
 
     private mutating func finish() -> MultiKeyPlan.Step {

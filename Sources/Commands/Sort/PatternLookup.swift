@@ -2,7 +2,7 @@ internal import MartletRESP
 
 /// Finds the value of each pattern for each element, a batch of keys at a time.
 struct PatternLookup: Sendable {
-    /// Limits of one `SORT`'s weights, and of its result.
+    /// Limits of one `SORT`'s weights, and of its result. The keys that are looked up count too.
     static let valueCountMax = 1 << 22
     static let bytesMax = 512 << 20
     /// The first batch is small, since the sizes of the values are unknown.
@@ -57,10 +57,10 @@ struct PatternLookup: Sendable {
             case .element: value = element
             case .nothing: break
             case .lookup(let prefix, let suffix, let read):
+                let keySize = prefix.count + element.count + suffix.count
                 // No longer key can exist.
-                guard prefix.count + element.count + suffix.count <= KeyRequest.keySizeMax else {
-                    break
-                }
+                guard keySize <= KeyRequest.keySizeMax else { break }
+                bytes += keySize
                 awaited.append(values.count)
                 requests.append(KeyRequest(key: prefix + element + suffix, operation: read))
             }

@@ -73,7 +73,7 @@ struct SortedSetAlgebra: MultiKeyCommand {
     private enum Output: Sendable { case members, stored, count }
 
     private enum Stage: Sendable {
-        case new, measuring, reading
+        case new, measuring, reading, sorting
         case storing(count: Int)
     }
 
@@ -88,9 +88,12 @@ struct SortedSetAlgebra: MultiKeyCommand {
 
     private var stage = Stage.new
     private var reader = ValueReader([])
-    /// The weights of the sources that are still to be read, in their order.
-    private var unreadWeights: ArraySlice<Double> = []
+    /// The sources that are still to be read, in their order.
+    private var unread: ArraySlice<(weight: Double, size: Int)> = []
+    private var budget = SourceBudget()
     private var combination: ScoreCombination
+    private var result: [ScoredMember] = []
+    private var sort = IncrementalSort(count: 0)
 
     private static func plan(_ name: String, _ kind: ScoreCombination.Kind, _ output: Output)
         -> CommandImplementation
@@ -165,28 +168,43 @@ struct SortedSetAlgebra: MultiKeyCommand {
                 return .each(sources, Operation("martlet.zcard"))
             case .measuring:
                 if let invalidOption { throw invalidOption }
-                schedule(sizes: replies.map { if case .integer(let size) = $0 { size } else { 0 } })
+                try schedule(
+                    sizes: replies.map { if case .integer(let size) = $0 { Int(size) } else { 0 } })
             case .reading:
                 for value in try reader.values(in: replies) {
-                    try combination.add(value, weight: unreadWeights.removeFirst())
+                    try budget.spend(bytes: value?.storedSize ?? 0)
+                    try combination.add(value, weight: unread.removeFirst().weight)
                 }
+            case .sorting: return sortResult()
             case .storing(let count): return .finished(.integer(Int64(count)))
             }
         } catch {
             return .finished(.error(error.text))
         }
-        if !combination.staysEmpty, let step = reader.next() { return step }
+        if !combination.staysEmpty, let step = reader.next(keysMax: nextKeyCount) { return step }
         return finish()
     }
 
-    private mutating func schedule(sizes: [Int64]) {
+    /// The sources come from the smallest up, so those read so far say little about the next.
+    private var nextKeyCount: Int {
+        var (keys, members) = (0, 0)
+        for source in unread.prefix(SourceBudget.keysAtOnceMax)
+        where members < SourceBudget.elementsAtOnceMax {
+            keys += 1
+            members += source.size
+        }
+        return keys
+    }
+
+    private mutating func schedule(sizes: [Int]) throws(CommandFailure) {
+        if combination.kind == .union { try SourceBudget.check(elements: sizes.reduce(0, +)) }
         var order = Array(sources.indices)
         // The sort is stable.
         if combination.kind != .difference { order.sort { sizes[$0] < sizes[$1] } }
         if combination.kind != .union, sizes[order[0]] == 0 { order = [] }
         order.removeAll { sizes[$0] == 0 }
         reader = ValueReader(order.map { sources[$0] })
-        unreadWeights = order.map { weights[$0] }[...]
+        unread = order.map { (weight: weights[$0], size: sizes[$0]) }[...]
         stage = .reading
     }
 
@@ -200,8 +218,15 @@ struct SortedSetAlgebra: MultiKeyCommand {
             return .each([destination], .store(.sortedSet(stored)))
         }
         guard output == .count else {
-            return .finished(Reply(members.sorted(), withScores: withScores))
+            (result, sort, stage) = (members, IncrementalSort(count: members.count), .sorting)
+            return sortResult()
         }
         return .finished(.integer(Int64(limit > 0 ? min(limit, members.count) : members.count)))
+    }
+
+    private mutating func sortResult() -> MultiKeyPlan.Step {
+        let members = result
+        guard sort.advance(by: { members[$0] < members[$1] }) else { return .later }
+        return .finished(Reply(sort.order.map { members[$0] }, withScores: withScores))
     }
 }
