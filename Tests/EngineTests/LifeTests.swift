@@ -31,7 +31,7 @@ import Testing
     @Test func `what may be forgotten is not continued`() throws {
         var replica = try Replica()
         replica.apply(.forgotten(upToMs: 1 << 42))
-        #expect(replica.plane.trustHorizonMs > 1 << 42)
+        #expect(replica.plane.store.dots.trustHorizonMs > 1 << 42)
     }
 
     /// An earlier run has ended before it could write down how far its epochs have come.
@@ -61,7 +61,7 @@ import Testing
     @Test func `a run goes no further than it must`() throws {
         var replica = try Replica()
         replica.apply(.forgotten(upToMs: 1 << 30))
-        let horizonMs = replica.plane.trustHorizonMs
+        let horizonMs = replica.plane.store.dots.trustHorizonMs
         let node = NodeNumber(rawValue: 1)
         var object = Object()
         object.write(

@@ -25,7 +25,7 @@ import Testing
         let merged = ScanRound.merge(
             [page(Array(keys[0...3])), page(Array(keys[1...4]))], of: scan)
         #expect(merged.keys == Array(keys[1...3]))
-        #expect(merged.doubtful == [keys[0], keys[4]])
+        #expect(merged.disputed == [keys[0], keys[4]])
         #expect(merged.next == nil)
     }
 
@@ -33,7 +33,7 @@ import Testing
         let merged = ScanRound.merge(
             [page(keys), page(Array(keys[0...1]), endsBefore: keys[2])], of: scan)
         #expect(merged.keys == Array(keys[0...1]))
-        #expect(merged.doubtful.isEmpty)
+        #expect(merged.disputed.isEmpty)
         #expect(merged.next == ScanCursor(before: Position(of: keys[2])))
     }
 
@@ -55,9 +55,11 @@ import Testing
 
     @Test func `another helps out for one that cannot read`() {
         var round = twoOf(nodes)
-        #expect(begin(&round) == [.read, .ask(nodes[1], scan.words(of: nil))])
+        #expect(begin(&round) == [.read, .ask(nodes[1], scan.arguments(of: nil))])
         #expect(
-            apply(.told(.unreadable, by: nodes[0]), &round) == [.ask(nodes[2], scan.words(of: nil))]
+            apply(.told(.unreadable, by: nodes[0]), &round) == [
+                .ask(nodes[2], scan.arguments(of: nil))
+            ]
         )
         #expect(apply(.told(.page(page(keys)), by: nodes[1]), &round) == [])
         #expect(apply(.told(.page(page(keys)), by: nodes[2]), &round) == [.end(.page(page(keys)))])
@@ -68,7 +70,7 @@ import Testing
     @Test func `keys with fewer replicas are shown by enough of their own`() {
         let quorums = [ScanQuorum(needed: 1, of: [nodes[2]]), ScanQuorum(needed: 2, of: nodes)]
         var round = ScanRound(scan, quorums, asking: nodes, own: nodes[0])
-        #expect(begin(&round) == [.ask(nodes[2], scan.words(of: nil)), .read])
+        #expect(begin(&round) == [.ask(nodes[2], scan.arguments(of: nil)), .read])
         // Nobody can help out for the only one that has them.
         #expect(apply(.told(.unreadable, by: nodes[2]), &round) == [.end(.unreadable)])
     }

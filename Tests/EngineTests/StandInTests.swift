@@ -152,10 +152,10 @@ import Testing
     @Test func `an orderly stop leaves the actors of a stand-in behind`() throws {
         var replica = try makeReplica()
         let before = replica.plane.horizonAtStopMs
-        #expect(before == replica.plane.trustHorizonMs)
+        #expect(before == replica.plane.store.dots.trustHorizonMs)
         replica.request(one, Self.write, w: 1, timeoutMs: 1000)
         #expect(replica.plane.horizonAtStopMs > replica.plane.epochReachedMs)
-        #expect(replica.plane.trustHorizonMs == before)
+        #expect(replica.plane.store.dots.trustHorizonMs == before)
     }
 
     @Test func `memory of dots is bounded, and what it forgets is not used again`() {

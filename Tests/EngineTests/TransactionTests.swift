@@ -16,7 +16,7 @@ import Testing
                 words: command.split(separator: " ").map { Array($0.utf8) }, quorums: Quorums())
         }
         var transaction = TransactionRun(SlotTransaction(watches: watches, commands: commands))
-        guard case .look = transaction.advance() else { return transaction }
+        guard case .findBusy = transaction.advance() else { return transaction }
         transaction.noteBusy(busy.map { Array($0.utf8) })
         return transaction
     }
@@ -29,9 +29,9 @@ import Testing
                 let words = part.request.arguments.map { String(decoding: $0, as: UTF8.self) }
                 return "\(part.number): \(words.joined(separator: " "))"
             }.joined(separator: ", ")
-        case .look: "look"
+        case .findBusy: "look"
         case .wait: "wait"
-        case .rest: "rest"
+        case .yield: "rest"
         case .finished(let reply): "\(reply)"
         }
     }

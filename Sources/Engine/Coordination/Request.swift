@@ -1,10 +1,8 @@
-internal import MartletCausality
 public import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
 public import MartletPeerProtocol
 internal import MartletPlacement
-internal import MartletRESP
 public import MartletRecords
 
 /// A client's command on one key, as a session submits it.

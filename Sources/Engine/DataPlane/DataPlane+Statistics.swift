@@ -18,8 +18,6 @@ extension DataPlane {
     /// The highest actor epoch, which a clean stop stores as the next trust horizon's floor.
     public var epochReachedMs: UInt64 { store.dots.epochReachedMs }
 
-    public var trustHorizonMs: UInt64 { store.dots.trustHorizonMs }
-
     /// After a clean stop, the next run must not reuse actors below this epoch.
     public var horizonAtStopMs: UInt64 { store.dots.horizonAtStopMs }
 

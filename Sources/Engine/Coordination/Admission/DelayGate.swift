@@ -1,26 +1,20 @@
-/// Whether new work is refused because work waits too long.
+/// Decides from queueing delays whether new work is rejected.
 ///
-/// After CoDel (RFC 8289): a queue that is long for a moment does its duty, one in which even the
-/// shortest wait has been too long for a whole interval only makes everybody late. Then new work is
-/// refused until a wait is short again; when waits grow long soon after, it is refused at once.
-/// Unlike CoDel, which drops single packets, all new work is refused for as long: who is told so
-/// within a millisecond can go elsewhere, and what was taken is carried out.
-///
-/// A pure value; whoever owns it says how long something has waited.
+/// Follows CoDel (RFC 8289): a short burst is harmless, but a queue whose minimum delay stays above
+/// the target for a whole interval only adds latency. New work is then rejected until a delay is
+/// short again, and at once if delays grow soon after. CoDel drops single packets; this rejects all
+/// new work, so that clients can go elsewhere within a millisecond, and admitted work completes.
 struct DelayGate: Sendable {
-    /// How long even the shortest wait must have been too long. CoDel's interval is a round trip of
-    /// those who are to react; clients and their pools take about a second.
+    /// CoDel's interval is the senders' reaction time. Clients and their pools take about a second.
     static let intervalNs: UInt64 = 1_000_000_000
 
     private(set) var isRefusing = false
-    /// Since when all waits were too long; 0 when the last was not.
+    /// Since when every delay has been above the target; 0 if the last was not.
     private var longSinceNs: UInt64 = 0
-    /// When work was last refused; 0 for never.
+    /// When work was last rejected; 0 for never.
     private var refusedNs: UInt64 = 0
 
-    /// Takes note of a wait that ended now.
-    ///
-    /// - Parameter targetNs: what is too long; 0: nothing is.
+    /// Records a delay that has just ended. A target of 0 is never exceeded.
     mutating func note(waitNs: UInt64, targetNs: UInt64, nowNs: UInt64) {
         guard targetNs > 0, waitNs >= targetNs else {
             if isRefusing { refusedNs = nowNs }

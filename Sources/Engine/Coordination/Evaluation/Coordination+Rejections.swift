@@ -21,7 +21,7 @@ extension Coordination {
         if injected(.standInGuesses) { isUnknown = false }
         if isUnknown, request.operation.readsReplicas { return CoordinationError.unknownKey }
         guard case .write(_, .plain(let mutation)) = evaluation else { return nil }
-        return mutation.isCovering ? CoordinationError.needsPrimary : nil
+        return mutation.needsCurrentValue ? CoordinationError.needsPrimary : nil
     }
 
     /// Rejects a write whose forwarder has stopped waiting, or which cannot reach its quorum.
@@ -81,8 +81,7 @@ extension Coordination {
 }
 
 extension Mutation {
-    /// Whether it only changes an existing value.
-    fileprivate var isCovering: Bool {
+    fileprivate var needsCurrentValue: Bool {
         switch self {
         case .assign, .increment, .incrementDecimal: false
         case .setDeadline, .delete, .replace: true

@@ -6,16 +6,16 @@ internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
 
-/// What a command answers and does.
+/// A command's reply, and its write if it has one.
 enum Evaluation {
-    /// - Parameter isFound: whether there was a value to look at.
+    /// - Parameter isFound: whether the key had a value.
     case reply(Reply, isFound: Bool = false)
     case write(Reply, ObjectMutation)
 }
 
-/// What commands come to on an object in memory.
+/// Evaluates commands on objects in memory.
 enum Evaluator {
-    /// By how much the members' clocks differ without anybody minding.
+    /// The clock skew between members that is considered normal.
     static let clockDifferenceMsMax: UInt64 = 250
 
     /// Evaluates the command on a cached object, or on the snapshot that it is to show.
@@ -34,9 +34,7 @@ enum Evaluator {
         }
     }
 
-    /// What the command answers and does.
-    ///
-    /// - Parameter shown: the object that a read is to show instead.
+    /// - Parameter shown: the object that a read shows instead of the cached one.
     static func evaluate(
         _ request: Request, on cached: inout CacheEntry, as shown: ObjectSnapshot? = nil,
         _ context: inout ShardContext
@@ -86,20 +84,19 @@ enum Evaluator {
         return evaluation
     }
 
-    /// The time for `operation`. What is left of a deadline is never more than it was set to: the
-    /// clock of who has set it may be a little later, as its stamp tells. One that is much later is
-    /// no clock's: stamps go past a flush's, too.
+    /// The current time for `operation`. A TTL must never read higher than it was set, so the
+    /// writer's timestamp is used if its clock is slightly ahead. A timestamp far ahead is no clock
+    /// reading, since timestamps also advance past a flush's.
     private static func evaluationMs(
         _ operation: Operation, _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ now: Now
     ) -> UInt64 {
         guard operation.readsTimeToLive else { return now.wallMs }
         let stamp = shown?.object.latestStamp ?? cached.object.latestStamp
-        let isClocks = stamp.wallMs <= now.wallMs + Self.clockDifferenceMsMax
-        return isClocks ? max(now.wallMs, stamp.wallMs) : now.wallMs
+        let isClockReading = stamp.wallMs <= now.wallMs + Self.clockDifferenceMsMax
+        return isClockReading ? max(now.wallMs, stamp.wallMs) : now.wallMs
     }
 
-    /// What tells whether a key that is watched has changed: by somebody, by its deadline, or by a
-    /// flush, which leaves nothing to compare.
+    /// The version that `WATCH` compares. It changes with a write, an expiry or a flush.
     private static func version(
         _ cached: inout CacheEntry, as shown: ObjectSnapshot?, _ context: inout ShardContext
     ) -> Reply {
@@ -110,15 +107,14 @@ enum Evaluator {
                 tagsAbsent: context.routing.featureLevel >= .collections))
     }
 
-    /// In seconds: since a client asked for the value here, as far as memory tells, or since it was
-    /// written anywhere.
+    /// Seconds since the last write on any node, or the last access that this cache entry has seen.
     private static func idleTime(_ cached: inout CacheEntry, _ now: Now) -> Reply {
         guard cached.object.isLive(nowMs: now.wallMs) else { return .null }
         let usedMs = max(cached.object.latestStamp.wallMs, UInt64(cached.usedSeconds) * 1000)
         return .integer(Int64((now.wallMs - min(now.wallMs, usedMs)) / 1000))
     }
 
-    // MARK: What clients say that they have seen
+    // MARK: Causal contexts from clients
 
     private static func put(
         _ value: [UInt8]?, _ token: [UInt8], _ cached: inout CacheEntry, _ request: Request,
@@ -147,9 +143,8 @@ enum Evaluator {
         return .write(.null, .dynamo(value: value, seen: seen))
     }
 
-    /// Contexts come back from clients, who may have made them up. An actor beyond all that runs
-    /// come to would drive this node's own epochs past it, and a further one further: so it has to
-    /// be known here.
+    /// Clients may forge contexts. An actor with an epoch far in the future would push this node's
+    /// own epochs past it, without bound, so the object must already know such an actor.
     private static func isPlausible(_ seen: CausalContext, _ cached: inout CacheEntry, _ now: Now)
         -> Bool
     {
@@ -167,18 +162,17 @@ enum Evaluator {
             }
     }
 
-    /// What the writer of `dot` knows now: what it had seen, and its own write. Not all that the
-    /// object knows, or its next write would cover siblings that it has never read.
+    /// The context token for the writer of `dot`: what it had seen, and its own write. With the
+    /// object's whole context, its next write would supersede siblings that it has never read.
     ///
-    /// - Parameter exceptionsMax: dots beyond gaps that it may gather before those are left out
-    ///   whose values have been replaced.
+    /// - Parameter exceptionsMax: past this many non-contiguous dots, superseded ones are dropped.
     static func token(of cached: inout CacheEntry, seen: Sighting, _ dot: Dot, exceptionsMax: Int)
         -> [UInt8]
     {
         var seen = seen
         seen.context.insert(dot)
         if seen.context.exceptions.count > exceptionsMax {
-            // Beside a sibling that it never reads, each of a client's writes lies beyond a gap.
+            // Beside a sibling that it never reads, each of a client's writes adds such a dot.
             seen.context.filterExceptions { dot in cached.object.entries.contains { $0.dot == dot }
             }
         }

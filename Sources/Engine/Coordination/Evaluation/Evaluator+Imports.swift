@@ -6,17 +6,17 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// `DIMPORT`: values come in under the dots that they had elsewhere, where that is safe. See
-/// "Imported keys" in docs/internals/replication.md.
+/// `DIMPORT`: values keep their original dots where that is safe. See "Imported keys" in
+/// docs/internals/replication.md.
 extension Evaluator {
-    /// The key is as the record has it, under the same dots.
+    /// The key now matches the record, with the same dots.
     private static let kept = Reply.simple("KEPT")
-    /// It shows the same already, under others.
+    /// The key already has the same values, with other dots.
     private static let same = Reply.simple("SAME")
-    /// Nothing was done: the values need writes of their own.
+    /// Nothing was imported: the values need ordinary writes.
     private static let unfit = Reply.simple("UNFIT")
 
-    /// - Parameter shown: the object that it is judged by instead of the one in `handle`.
+    /// - Parameter shown: the object to compare with instead of the cached one.
     @inline(never)
     static func evaluate(
         importing record: [UInt8], handle: CacheHandle, as shown: ObjectSnapshot?,
@@ -25,7 +25,7 @@ extension Evaluator {
         let (actorsMax, nowMs) = (context.settings.contextActorsMax, context.now.wallMs)
         let decoded: Object?
         do {
-            // Beside its siblings a key has a share or a deadline for each actor.
+            // Besides its siblings, a key has a counter share or an expiry time for each actor.
             let entriesMax = context.settings.siblingsMax + actorsMax
             decoded = try Object(importing: record, actorsMax: actorsMax, entriesMax: entriesMax)
         } catch {
@@ -44,7 +44,7 @@ extension Evaluator {
         {
             let latest = max(incoming.latestStamp, present.latestStamp)
             incoming.restamp { context.clock.nextStamp(after: latest, context.now) }
-            // What is cut from a full context is forgotten, too; and the write adds an actor.
+            // Pruning a full context would forget dots, and the write adds an actor.
             if let result = present.replaced(by: incoming, nowMs: nowMs),
                 result.context.actorCount < actorsMax
             {
@@ -55,8 +55,8 @@ extension Evaluator {
         return .reply(present.showsSame(as: incoming, nowMs: nowMs) ? Self.same : Self.unfit)
     }
 
-    /// Those of what clients write. Stamps are bounded more closely than those of peers: at the
-    /// limit they would draw this node's clock to where the others refuse it.
+    /// Applies the limits of client writes. Timestamps have a tighter bound than those from peers,
+    /// which would advance this node's clock to where other nodes reject it.
     private static func isWithinBounds(_ incoming: Object, _ context: ShardContext) -> Bool {
         incoming.valueSizeMax <= context.settings.valueSizeMax
             && incoming.payloadSize <= context.settings.siblingBytesMax
@@ -66,8 +66,8 @@ extension Evaluator {
                 <= context.now.wallMs + clockDifferenceMsMax
     }
 
-    /// Whether the dots that `present` does not know have never been here. One that was, and is
-    /// forgotten, may be remembered as replaced by some replica, hint or old disk.
+    /// Whether the dots that `present` lacks were never stored in this cluster. A replica, a hint
+    /// or an old directory may remember a purged or flushed dot as superseded.
     private static func areDotsNew(
         _ incoming: Object, _ present: Object, handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
@@ -76,10 +76,10 @@ extension Evaluator {
             present.latestStamp <= context.clock.stampLimit(context.now)
         else { return false }
         let key = store.withEntry(handle) { $0.key }
-        let cutMs = store.trees.whole.watermarkMs(of: context.routing.partition(of: key))
+        let watermarkMs = store.trees.whole.watermarkMs(of: context.routing.partition(of: key))
         return incoming.events.allSatisfy { entry in
             present.context.contains(entry.dot)
-                || entry.stamp.wallMs > cutMs && entry.stamp > context.routing.flushStamp
+                || entry.stamp.wallMs > watermarkMs && entry.stamp > context.routing.flushStamp
         }
     }
 }

@@ -1,18 +1,17 @@
 internal import MartletEssentials
 
-/// What other nodes' monotonic clocks show at least, told by the frames that came from them.
+/// Lower bounds on other nodes' monotonic clocks.
 ///
-/// A frame says what its sender's clock showed when it was closed. Added to the time since, that is
-/// less than the clock shows now, by what the frame was under way. So a coordinator can be given a
-/// deadline by its own clock that has passed for certain when this node's has, without anybody's
-/// wall clock: see `Coordination+Forward.swift`.
+/// Each frame carries its sender's clock. That reading plus the time since its arrival is behind
+/// the sender's clock by the transit time. So a forwarded write can be given a deadline on its
+/// coordinator's clock that has certainly passed when this node's has, without any wall clock.
 ///
-/// It holds for one process on one machine: a connection's end makes it void.
+/// A bound holds for one process, so it is dropped when the connection closes.
 struct ClockBounds: Sendable {
     private struct Bound {
-        /// By how much the other clock is ahead, at least.
+        /// The other clock is ahead by at least this much.
         var aheadNs: Int64
-        /// When that was heard.
+        /// When that was measured.
         var atNs: UInt64
 
         func aheadNs(atNs nowNs: UInt64) -> Int64 {
@@ -21,22 +20,22 @@ struct ClockBounds: Sendable {
         }
     }
 
-    /// Clocks run no more than so much apart: 2^-10, about 1000 ppm. The kernel corrects one by
-    /// 500 ppm at most.
+    /// Clocks drift apart by at most 2^-10, about 1000 ppm. The kernel slews one by at most 500
+    /// ppm.
     private static let driftShift: Int64 = 10
 
     /// By node number.
     private var bounds: [Bound?] = []
 
-    /// - Parameter atNs: by this node's clock, when the frame was here: not earlier.
+    /// - Parameter atNs: no earlier than the frame's arrival, by this node's clock.
     mutating func note(_ node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
-        // No clock has run for a century; sums of such would not fit.
+        // No clock has run for a century, and such a value would overflow.
         guard 1...UInt64(1) << 62 ~= remoteNs else { return }
         let index = Int(node.rawValue)
         while bounds.count <= index { bounds.append(nil) }
-        let heardNs = Int64(clamping: remoteNs) - Int64(clamping: atNs)
+        let measuredNs = Int64(clamping: remoteNs) - Int64(clamping: atNs)
         let knownNs = bounds[index].map { $0.aheadNs(atNs: atNs) } ?? .min
-        bounds[index] = Bound(aheadNs: max(heardNs, knownNs), atNs: atNs)
+        bounds[index] = Bound(aheadNs: max(measuredNs, knownNs), atNs: atNs)
     }
 
     mutating func forget(_ node: NodeNumber) {
@@ -44,7 +43,7 @@ struct ClockBounds: Sendable {
         if index < bounds.count { bounds[index] = nil }
     }
 
-    /// What the node's clock shows at least; nil before anything was heard on this connection.
+    /// The lower bound now; nil before the first frame on this connection.
     func leastNs(_ node: NodeNumber, nowNs: UInt64) -> UInt64? {
         let index = Int(node.rawValue)
         guard index < bounds.count, let bound = bounds[index] else { return nil }

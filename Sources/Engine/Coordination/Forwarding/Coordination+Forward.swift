@@ -90,8 +90,7 @@ extension Coordination {
         consistency.sequence = forwarding.lastSequence
         var endsNs = nowNs
         if request.operation.kind != .read {
-            // Some time is left for a second coordinator, and a broken connection costs at most 5
-            // s.
+            // Leaves time for a second coordinator, and caps the cost of a broken connection.
             let leftNs = deadlineNs - min(nowNs, deadlineNs)
             let portionNs = min(leftNs - leftNs / 4, 5_000_000_000)
             // Zero has always passed. The refusal brings a reading of the node's clock.

@@ -41,7 +41,8 @@ struct Forwarding: Sendable {
 
     /// The command is leaving its queue.
     mutating func discard(_ id: UInt64) {
-        invariant(requests.remove(id)?.isInFlight == false, "a command has left while in flight")
+        let request = requests.remove(id)
+        invariant(request?.isInFlight == false, "a command has left while in flight")
     }
 
     /// Stops waiting for the request's responses. Nodes that owe one count as slow.

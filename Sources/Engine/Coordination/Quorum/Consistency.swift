@@ -4,13 +4,13 @@ public import MartletPlacement
 
 /// How many replicas one request needs, and how long it waits for them.
 ///
-/// `QUORUM` and `ALL` stay words until it is known among which replicas they are counted
-/// (`bounded(by:)`): while n changes, some partitions have more than others, and one that is on its
-/// way has two sets of them. Its sets differ by one replica, which is compared with all others
-/// before it comes or goes: so a majority of each is enough, and no change costs a failure's worth.
+/// `QUORUM` and `ALL` stay symbolic until the replica set is known (`bounded(by:)`): while n
+/// changes, partitions differ in their number of replicas, and a moving partition has two sets.
+/// These differ by one replica, which is compared with all others before it joins or leaves. So a
+/// majority of each set is enough, and a move does not reduce fault tolerance.
 public struct Consistency: Sendable, Equatable {
-    /// A number, or a part of the replicas, as `Quorum.code` has it. Every request is moved a few
-    /// times with five of them.
+    /// A number, `QUORUM` or `ALL`, encoded as `Quorum.code`. One byte, since every request is
+    /// copied a few times with five of them.
     private struct Count: Equatable {
         private static let majority = Quorum.quorum.code
         private static let all = Quorum.all.code
@@ -40,7 +40,7 @@ public struct Consistency: Sendable, Equatable {
     }
 
     private var counts: (r: Count, w: Count, pr: Count, pw: Count, dw: Count)
-    /// Of how many replicas `r`, `w` and the others tell.
+    /// The number of replicas that `r`, `w` and the others are resolved for.
     private var n: UInt8 = 1
     public var timeoutMs: UInt32
 
@@ -49,7 +49,7 @@ public struct Consistency: Sendable, Equatable {
         self.timeoutMs = timeoutMs
     }
 
-    /// Nobody makes a request live longer here than a client may.
+    /// A peer's timeout has the same limit as a client's.
     init(_ peer: PeerConsistency, n: Int) {
         counts = (
             Count(code: peer.r), Count(code: peer.w), Count(code: peer.pr), Count(code: peer.pw),
@@ -65,7 +65,7 @@ public struct Consistency: Sendable, Equatable {
     public var pw: Int { counts.pw.of(Int(n)) }
     public var dw: Int { counts.dw.of(Int(n)) }
 
-    /// As they were asked for.
+    /// The quorums as requested, unresolved.
     package var quorums: Quorums {
         var quorums = Quorums()
         (quorums.r, quorums.w) = (counts.r.quorum, counts.w.quorum)
@@ -75,10 +75,10 @@ public struct Consistency: Sendable, Equatable {
         return quorums
     }
 
-    /// Whether r and w are both parts of the replicas, and no numbers.
+    /// Whether r and w are both symbolic.
     package var followsReplicas: Bool { counts.r.code > Int8.max && counts.w.code > Int8.max }
 
-    /// By what they come to.
+    /// Compares the resolved numbers.
     public static func == (left: Consistency, right: Consistency) -> Bool {
         (left.r, left.w, left.pr, left.pw, left.dw, left.timeoutMs)
             == (right.r, right.w, right.pr, right.pw, right.dw, right.timeoutMs)
@@ -89,7 +89,7 @@ public struct Consistency: Sendable, Equatable {
         counts.r == other.counts.r && counts.pr == other.counts.pr
     }
 
-    /// What `quorums` say, where they say something.
+    /// Overrides the counts that `quorums` sets.
     public func replaced(by quorums: Quorums) -> Consistency {
         var result = self
         result.counts.r.replace(by: quorums.r)
@@ -100,16 +100,16 @@ public struct Consistency: Sendable, Equatable {
         return result
     }
 
-    /// The same, telling its numbers for so many replicas.
+    /// The same, resolved for this many replicas.
     public func among(_ replicas: Int) -> Consistency {
         var result = self
         result.n = UInt8(clamping: replicas)
         return result
     }
 
-    /// For keys that have more `replicas` than their n for now. Where reads meet writes among n,
-    /// they do so meanwhile: r and w are at least majorities. And at least what they were, so that
-    /// reads meet earlier writes, and writes the reads that follow an abort.
+    /// For keys that temporarily have more `replicas` than their n. If read and write quorums
+    /// overlap among n, they must still do so: r and w become at least majorities. They are also at
+    /// least their former values, so that reads see earlier writes, also after an abort.
     func meeting(among replicas: Int, _ former: Consistency?) -> Consistency {
         guard replicas > n, r + w > n else { return self }
         func raised(_ own: Count, _ former: Count?) -> Count {
@@ -124,8 +124,8 @@ public struct Consistency: Sendable, Equatable {
         return result
     }
 
-    /// As it travels with a forwarded request, with what is left of the time. Words travel only
-    /// where they mean two numbers: builds that know none take them for `ALL`.
+    /// The form that is sent with a forwarded request. Symbolic counts are sent only if the two
+    /// replica sets differ in size, since older builds take them for `ALL`.
     func forPeer(_ replicas: ReplicaSet, timeoutMs: UInt32) -> PeerConsistency {
         let isSettled = replicas.otherPrimaries == replicas.primaries
         func code(_ count: Count) -> UInt8 {
@@ -136,8 +136,8 @@ public struct Consistency: Sendable, Equatable {
             dw: code(counts.dw), timeoutMs: timeoutMs)
     }
 
-    /// Numbers for a set of `replicas`, and no more than it can give: a cluster of one node has one
-    /// replica of everything, and its quorum is one.
+    /// Resolves the counts for a set of `replicas`, and caps them at its size: a single node has a
+    /// quorum of one.
     package func bounded(by replicas: Int) -> Consistency {
         func number(_ count: Count) -> Int { min(count.of(replicas), replicas) }
         return Consistency(

@@ -4,35 +4,31 @@ internal import MartletInjection
 public import MartletMembership
 public import MartletPlacement
 
-/// Who has a say in the quorums of a request, and who goes before whom: the words of the command,
-/// those of the connection, the keyspace of the key, the settings of the node.
+/// Resolves a request's quorums. In order of precedence they come from the command, the connection,
+/// the key's keyspace and the node's settings.
 ///
-/// A request is resolved once, by the node that its client is connected to, key by key; what comes
-/// of it travels with the request when another node coordinates it. So a request that is tried at
-/// two replicas, be it since one is late or since one has failed, runs under the same numbers at
-/// both, whichever keyspaces they know, and whatever settings they have.
+/// The client's node resolves a request once for each key, and forwards the result with it. So a
+/// hedged or retried request has the same quorums at every coordinator, whatever that node's
+/// keyspaces and settings are.
 ///
-/// While a change of a keyspace spreads, nodes resolve by different epochs. No request is under two
-/// policies for that, and each is acknowledged, or refused, under the numbers that it was begun
-/// with: what was stored says nothing of the policy it was stored under, so there is nothing that
-/// nodes of two epochs could disagree about. What a change cannot do is to make up for requests
-/// that were begun before it, here or elsewhere: whoever goes from one way to have r + w > n to
-/// another raises the one first, and lowers the other when every node has adopted that.
+/// While a keyspace change spreads, nodes resolve by different epochs. That is safe, since each
+/// request keeps the quorums that it started with, and stored data does not record a policy. But a
+/// change does not affect earlier requests: to keep r + w > n, raise one of the two first, and
+/// lower the other once every node has adopted that.
 ///
-/// A keyspace's quorums hold at once, and a lesser n only when its plan is over. Numbers that are
-/// lowered along with n wait for it: see `Consistency.meeting(among:_:)`.
+/// A keyspace's quorums apply at once, but a lower n only when its plan has finished. Quorums that
+/// are lowered together with n wait for it: see `Consistency.meeting(among:_:)`.
 public struct ConsistencyRules: Sendable {
-    /// What the node's settings say.
     private let settings: Consistency
     private let keyspaces: Keyspaces
-    /// Before a plan that changes the n of some.
+    /// The keyspaces before the current plan, if that changes some n.
     private let formerKeyspaces: Keyspaces?
-    /// Of keys whose keyspace does not say.
+    /// The default replication factor.
     private let n: Int
     private let tiers: Tiers
-    /// The fewest replicas that a partition has, and the most that one has or is to have.
+    /// From the fewest replicas that a partition has to the most that one has or will have.
     private let replicas: ClosedRange<Int>
-    /// The most that one has.
+    /// The most replicas that a partition has now.
     private let rowSize: Int
     private let isMoving: Bool
 
@@ -49,11 +45,10 @@ public struct ConsistencyRules: Sendable {
         isMoving = topology.isMoving
     }
 
-    /// Whether it depends on the key.
+    /// Whether quorums may differ between keys.
     public var dependsOnKey: Bool { !keyspaces.isEmpty || !tiers.counts.prefixes.isEmpty }
 
-    /// The numbers for a request on a key, of which its command and its connection together ask
-    /// for `wanted`.
+    /// - Parameter wanted: the overrides of the command and its connection.
     public func resolve(_ wanted: ConsistencyOverride, for key: [UInt8]) -> Consistency {
         var usual = settings
         if let policy = keyspaces.policy(of: key) {
@@ -71,25 +66,25 @@ public struct ConsistencyRules: Sendable {
         return usual.replaced(by: wanted)
     }
 
-    /// What a command of a transaction runs under: the most that any of its keys asks for. In
-    /// numbers, unless keys may differ in their replicas.
+    /// The quorums of a command in a transaction: the highest that any of its keys needs. They are
+    /// numbers, unless keys may have different replicas.
     public func strictest(_ wanted: ConsistencyOverride, of keys: [[UInt8]]) -> Quorums {
-        var (words, numbers) = (Quorums(), Quorums())
+        var (symbolic, numbers) = (Quorums(), Quorums())
         for key in keys {
             let quorums = resolve(wanted, for: key).quorums
             let count = max(tiers.counts.count(of: key), keyspaces.policy(of: key)?.n ?? n)
             for name in Quorums.Name.allCases {
                 let number = quorums[name]?.count(of: min(count, replicas.upperBound)) ?? 0
                 numbers[name] = .number(max(number, numbers[name]?.count(of: 0) ?? 0))
-                let isSame = words[name] ?? quorums[name] == quorums[name]
-                words[name] = isSame ? quorums[name] : numbers[name]
+                let isSame = symbolic[name] ?? quorums[name] == quorums[name]
+                symbolic[name] = isSame ? quorums[name] : numbers[name]
             }
         }
-        return isMoving || tiers.divide(replicas.upperBound) ? words : numbers
+        return isMoving || tiers.divide(replicas.upperBound) ? symbolic : numbers
     }
 
-    /// Of the keys of a transaction, one whose replicas keep all of them. They are not asked for
-    /// where all keys have the same replicas: nil then.
+    /// A key of a transaction whose replicas store all its keys. Returns nil, without calling
+    /// `keys`, if all keys have the same replicas.
     public func narrowest(of keys: () -> [[UInt8]]) -> [UInt8]? {
         guard tiers.divide(replicas.upperBound) else { return nil }
         func count(_ key: [UInt8]) -> Int {
@@ -98,14 +93,13 @@ public struct ConsistencyRules: Sendable {
         return keys().min { count($0) < count($1) }
     }
 
-    /// A key for each policy, and for each number of replicas, that keys may have.
+    /// A sample key for each policy and each replication factor.
     private var samples: [[UInt8]] {
         [[]] + keyspaces.prefixes + tiers.counts.prefixes + (tiers.next?.prefixes ?? [])
     }
 
-    /// Who has to tell which keys of a partition it holds, for a command about all keys of a
-    /// connection that asks for `wanted`: as many as a read of any of the keys needs, among its
-    /// replicas. The fewest replicas come first.
+    /// The replicas that must list a partition's keys for a scan: for each replica set, as many as
+    /// a read of any of its keys needs. The smallest set comes first.
     public func quorumsOfScan(_ wanted: ConsistencyOverride, _ holding: Holding) -> [ScanQuorum] {
         var needed = [Int](repeating: 0, count: holding.row.count + 1)
         for key in samples {
@@ -118,8 +112,7 @@ public struct ConsistencyRules: Sendable {
         }
     }
 
-    /// On how many replicas each write is, whatever its key, that was acknowledged to a connection
-    /// which asks for `wanted`.
+    /// The fewest replicas that hold a write which was acknowledged under `wanted`, for any key.
     public func replicasOfWrites(_ wanted: ConsistencyOverride) -> Int {
         samples.reduce(Int.max) { least, key in
             let consistency = resolve(wanted, for: key)
@@ -129,14 +122,13 @@ public struct ConsistencyRules: Sendable {
         }
     }
 
-    /// The numbers for keys of no keyspace.
+    /// The quorums for keys outside any keyspace.
     public func resolve(_ wanted: ConsistencyOverride) -> Consistency {
         settings.replaced(by: wanted)
     }
 }
 
 extension Consistency {
-    /// What `wanted` asks for where that says something.
     fileprivate func replaced(by wanted: ConsistencyOverride) -> Consistency {
         var result = replaced(by: wanted.quorums)
         if let timeoutMs = wanted.timeoutMs { result.timeoutMs = UInt32(clamping: timeoutMs) }

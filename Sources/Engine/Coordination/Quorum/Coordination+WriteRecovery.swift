@@ -83,13 +83,12 @@ extension Coordination {
         let nowNs = context.now.monotonicNs
         if nowNs >= round.deadlineNs {
             keepHints(of: round, hasTimedOut: true, &context)
-            updateWrite(id, &store, &context) { $0.quorum.apply(.deadlinePassed) }
-        } else if round.isHeld, nowNs >= round.heldUntilNs {
-            writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
+            return updateWrite(id, &store, &context) { $0.quorum.apply(.deadlinePassed) }
+        }
+        // The deadline lay beyond the wheel, or the wait for reports is over.
+        writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
+        if round.isHeld, nowNs >= round.heldUntilNs {
             reviewReports(of: id, mayWait: false, &store, &context)
-        } else {
-            // The deadline lay beyond the wheel.
-            writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
         }
     }
 

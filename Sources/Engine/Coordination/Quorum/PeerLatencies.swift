@@ -9,31 +9,31 @@ struct PeerLatencies: Sendable {
     static let hedgeRetryNs: UInt64 = 2_000_000
 
     /// By node number.
-    private var paces: [ReplicaPace] = []
+    private var peers: [ReplicaPace] = []
 
-    /// A connection to `node` was opened: from now on it may be asked.
+    /// Must be called before `node` is asked, when a connection to it opens.
     mutating func add(_ node: NodeNumber) {
-        while paces.count <= Int(node.rawValue) { paces.append(ReplicaPace()) }
+        while peers.count <= Int(node.rawValue) { peers.append(ReplicaPace()) }
     }
 
-    func slowNs(of node: NodeNumber) -> UInt64 { paces[Int(node.rawValue)].lateNs }
+    func slowNs(of node: NodeNumber) -> UInt64 { peers[Int(node.rawValue)].lateNs }
 
     /// Returns after how many ns the response counts as slow.
     mutating func noteRequest(to node: NodeNumber, nowNs: UInt64) -> UInt64 {
         let index = Int(node.rawValue)
-        paces[index].noteAsked(nowNs: nowNs)
-        return paces[index].lateNs
+        peers[index].noteAsked(nowNs: nowNs)
+        return peers[index].lateNs
     }
 
     /// - Parameter askedNs: nil if the request has failed, or its time is unknown.
     mutating func noteResponse(_ node: NodeNumber, askedNs: UInt64?, nowNs: UInt64) {
-        paces[Int(node.rawValue)].noteAnswered(
+        peers[Int(node.rawValue)].noteAnswered(
             afterNs: askedNs.map { nowNs - min(nowNs, $0) }, nowNs: nowNs)
     }
 
     /// A request has ended without the node's response.
     mutating func noteNoResponse(_ node: NodeNumber, askedNs: UInt64, nowNs: UInt64) {
-        paces[Int(node.rawValue)].noteUnanswered(
+        peers[Int(node.rawValue)].noteUnanswered(
             afterNs: nowNs - min(nowNs, askedNs), nowNs: nowNs)
     }
 
@@ -42,23 +42,22 @@ struct PeerLatencies: Sendable {
     func placeToProbe(in order: PlaceList, of replicas: ReplicaSet, nowNs: UInt64) -> Int? {
         guard order.count > 1, case let last = order[order.count - 1], last < replicas.primaries
         else { return nil }
-        let pace = paces[Int(replicas.nodes[last].rawValue)]
+        let peer = peers[Int(replicas.nodes[last].rawValue)]
         let best = Int(replicas.nodes[order[0]].rawValue)
-        return pace.isStale(nowNs: nowNs)
-            && pace.cost(nowNs: nowNs) > 2 * paces[best].cost(nowNs: nowNs) ? last : nil
+        return peer.isStale(nowNs: nowNs)
+            && peer.cost(nowNs: nowNs) > 2 * peers[best].cost(nowNs: nowNs) ? last : nil
     }
 
-    // MARK: Whom to ask
+    // MARK: Replica selection
 
-    /// More than any cost that times and counts make.
+    /// Exceeds any cost that comes from latency and outstanding requests.
     private static let suspectCost: UInt64 = 1 << 61
 
-    /// The other primaries in the order in which they are asked: cheap ones first, suspected ones
-    /// last, those that cannot be reached not at all. A replica that is not twice as dear as the
-    /// cheapest is as good: so load stays spread while nothing is wrong.
+    /// The other reachable primaries, cheapest first and suspected ones last. Costs within a factor
+    /// of two count as equal, so that a healthy cluster's load stays spread.
     ///
-    /// - Parameter start: the place to begin with where all are equal.
-    /// - Parameter doesFade: a peer is heard of only when it is chosen: what is known fades.
+    /// - Parameter start: the first place if all costs are equal.
+    /// - Parameter doesFade: old samples decay, since only a chosen peer yields new ones.
     func order(
         of replicas: ReplicaSet, from start: Int, doesFade: Bool, _ context: inout ShardContext
     ) -> PlaceList {
@@ -69,13 +68,13 @@ struct PeerLatencies: Sendable {
             guard context.routing.canReach(node) else { continue }
             let index = Int(node.rawValue)
             let cost =
-                doesFade ? paces[index].fadingCost(nowNs: nowNs) : paces[index].cost(nowNs: nowNs)
+                doesFade ? peers[index].fadingCost(nowNs: nowNs) : peers[index].cost(nowNs: nowNs)
             costs[place] =
                 (context.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
         }
         var list = PlaceList()
         if count == 3, let own = replicas.own, own < 3 {
-            // The usual case by itself: two others.
+            // Fast path for n = 3.
             var (one, other) = (start % 3, (start + 1) % 3)
             if one == own { (one, other) = (other, 3 - own - other) }
             if other == own { other = 3 - own - one }

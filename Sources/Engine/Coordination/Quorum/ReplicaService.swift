@@ -5,13 +5,12 @@ internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 
-/// A replica's part: what coordinators ask of this node's copy of an object.
+/// Serves coordinators' writes and digest checks from this node's copy of an object.
 enum ReplicaService {
 
-    /// Merges what a coordinator has written, or a read has found missing here, into the object in
-    /// `handle`, and answers when that is as safe as is wanted.
+    /// Merges a write or a read repair, and responds once it is as durable as requested.
     ///
-    /// - Parameter overwriter: whoever wants to know what the write leaves beside it.
+    /// - Parameter overwriter: the node that wants to know what the write does not supersede.
     static func takeWrite(
         _ id: UInt64, _ record: [UInt8], handle: CacheHandle, wantsDurability: Bool,
         overwriter: NodeNumber?, link: LinkID, _ store: inout ReplicaStore,
@@ -47,9 +46,8 @@ enum ReplicaService {
         context.effects.append(.answer(link, answer, after: hold))
     }
 
-    /// What a replica answers that has merged a write into the object in `handle`.
-    ///
-    /// - Parameter overwrite: what the write was, where its coordinator wants to know.
+    /// The response to a merged write. It includes the object if `overwrite` has not superseded all
+    /// earlier values.
     private static func answer(
         to id: UInt64, _ overwrite: Overwrite?, wasKnown: Bool, isDurable: Bool,
         handle: CacheHandle, _ store: inout ReplicaStore
@@ -66,7 +64,7 @@ enum ReplicaService {
         return .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
     }
 
-    /// Says whether the object in `handle` has this fingerprint, or what it is.
+    /// Responds with `same` if the digest matches, and with the object otherwise.
     static func compare(
         _ fingerprint: UInt64, _ id: UInt64, handle: CacheHandle, link: LinkID,
         _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -82,19 +80,19 @@ enum ReplicaService {
         context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
     }
 
-    /// Why a partition with a gap does not answer a check; nil if it does.
+    /// Why an unverified partition refuses a check; nil if it serves it.
     static func refusal(
         ofCheck id: UInt64, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> PeerMessage.Refusal? {
-        let mayBePast = context.confirmation.mayBeBehindPurge(replicas.partition)
+        let mayBeBehindPurge = context.confirmation.mayBeBehindPurge(replicas.partition)
         return switch BackgroundRequestKind(of: id) {
         case nil: .unreadable
-        // What an old directory lacks was not purged, and what it has may have been.
+        // An old directory may lack keys that were not purged, and hold keys that were.
         case .past: context.routing.unverified.hasOnlyMissedPurge(replicas.partition) ? nil : .late
-        // A replica with a damaged copy gets what there is, or each would wait for the other. Until
-        // then it must not take this copy for lost.
-        case .rescue: mayBePast ? .late : nil
-        case .some: mayBePast ? .unreadable : nil
+        // A replica with a corrupt copy gets this one, or each would wait for the other. While this
+        // one may hold purged values, `late` keeps the requester from counting it as lost.
+        case .rescue: mayBeBehindPurge ? .late : nil
+        case .some: mayBeBehindPurge ? .unreadable : nil
         }
     }
 

@@ -2,34 +2,32 @@ public import MartletEssentials
 public import MartletPlacement
 public import MartletRESP
 
-/// DBSIZE, and the keys of INFO: each member tells how many keys the partitions have that it speaks
-/// for, and these are added up.
+/// The key count for `DBSIZE` and `INFO`: the sum of what each member counts in the partitions that
+/// it leads.
 ///
-/// Exact where all members reach each other and nobody writes. Partitions that nobody has told of
-/// are taken for like the others: see `KeyCount.estimate`.
+/// It is exact if all members reach each other and nothing is written. Partitions without a count
+/// are extrapolated: see `KeyCount.estimate`.
 public struct CountRound: Sendable {
-    /// What each of `asked` is sent.
+    /// The request that each of `asked` is sent.
     public static let question = [Array("DBSIZE".utf8)]
-    /// Who has not answered by then never will, in ms.
     public static let timeoutMs: UInt64 = 500
 
-    /// Members whose answers, or time-outs, are still to come.
+    /// Members that have neither responded nor timed out.
     public private(set) var asked: [NodeNumber]
     private var sum: KeyCount
 
-    /// - Parameters:
-    ///   - own: of the partitions that this node speaks for.
-    ///   - others: the other members that can be reached.
+    /// - Parameter others: the other reachable members.
     public init(own: KeyCount, others: [NodeNumber]) {
         sum = own
         asked = others
     }
 
-    /// What all have told; nil while some are waited for.
+    /// Nil while responses are outstanding.
     public var total: KeyCount? { asked.isEmpty ? sum : nil }
 
-    /// - Parameter reply: nil where none has come in time.
+    /// - Parameter reply: nil after a timeout.
     public mutating func noteAnswer(_ reply: Reply?, from node: NodeNumber) {
+        // A late or repeated response.
         guard let index = asked.firstIndex(of: node) else { return }
         asked.remove(at: index)
         if let count = KeyCount(reply) { sum.add(count) }
@@ -37,8 +35,8 @@ public struct CountRound: Sendable {
 }
 
 extension PlacementTable {
-    /// Whether `node` speaks for the partition's keys where each is to be told of once: as the
-    /// first replica that it can reach, whom cluster clients know as the master.
+    /// Whether `node` counts the partition's keys: it is the first replica that it can reach, which
+    /// cluster clients know as the master.
     public func isLed(
         _ partition: PartitionID, by node: NodeNumber, canReach: (NodeNumber) -> Bool
     ) -> Bool {

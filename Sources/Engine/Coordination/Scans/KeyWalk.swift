@@ -2,43 +2,42 @@ public import MartletCommands
 public import MartletPlacement
 public import MartletRESP
 
-/// SCAN, KEYS and RANDOMKEY: what their client wants of all keys, read page after page until there
-/// is an answer.
+/// Runs `SCAN`, `KEYS` or `RANDOMKEY` by reading pages until it has a reply.
 ///
-/// A cursor stands for a position, so nothing is held between two calls of SCAN, which may go on at
-/// any node.
+/// A cursor is a ring position, so no state is kept between calls, and any node can continue a
+/// scan.
 public struct KeyWalk: Sendable {
     public enum Step: Sendable {
-        /// Read this page, and go on with it.
+        /// Read this page, and pass it to `notePage`.
         case read(PageScan)
         case end(Reply)
     }
 
-    private enum Aim: Sendable {
+    private enum Goal: Sendable {
         case page
-        /// All that match, of at most so many bytes.
+        /// All matching keys, up to this total size.
         case list(bytesMax: Int)
-        /// The first live one.
+        /// The first live key.
         case first
     }
 
-    private let aim: Aim
+    private let goal: Goal
     /// The next page to read.
     private var scan: PageScan
-    /// Positions to look through when those of `scan` have shown nothing.
+    /// Positions to read if those of `scan` hold no key.
     private var rest: ClosedRange<Position>?
     private var found: [Reply] = []
-    /// What they take on the wire, about.
+    /// The approximate encoded size of `found`.
     private var bytes = 0
 
-    /// The marks, the size and the line ends of a bulk string.
+    /// The type byte, length and line ends of a bulk string.
     public static let bulkOverhead = 10
-    /// Records to look at in the first step of RANDOMKEY: most are live. Each further step looks
-    /// at four times as many.
+    /// Records in the first page of `RANDOMKEY`; most are live. Each further page has four times as
+    /// many.
     private static let randomKeyRecords = 100
 
-    private init(_ aim: Aim, _ scan: PageScan, rest: ClosedRange<Position>? = nil) {
-        self.aim = aim
+    private init(_ goal: Goal, _ scan: PageScan, rest: ClosedRange<Position>? = nil) {
+        self.goal = goal
         self.scan = scan
         self.rest = rest
     }
@@ -55,8 +54,7 @@ public struct KeyWalk: Sendable {
                 match: glob.matchesAll ? nil : glob, recordsMax: PageScan.pageRecordsMax))
     }
 
-    /// RANDOMKEY: the first live key from a position on that was drawn at random, or if there is
-    /// none, before it.
+    /// RANDOMKEY: the first live key after a random position, wrapping around the ring.
     public static func first(from drawn: Position) -> KeyWalk {
         let start = ScanCursor(before: drawn).position
         return KeyWalk(
@@ -69,10 +67,9 @@ public struct KeyWalk: Sendable {
 
     public var first: Step { .read(scan) }
 
-    /// Takes the page that was asked for.
     public mutating func notePage(_ answer: ScanAnswer) -> Step {
         guard case .page(let page) = answer else { return .end(answer.reply) }
-        switch aim {
+        switch goal {
         case .page: return .end(answer.reply)
         case .list(let bytesMax):
             for key in page.keys {
@@ -82,11 +79,11 @@ public struct KeyWalk: Sendable {
             guard bytes < bytesMax else {
                 return .end(.error("ERR more keys than client-output-limit allows: use SCAN"))
             }
-            return goOn(after: page) ?? .end(.array(found))
+            return nextRead(after: page) ?? .end(.array(found))
         case .first:
             if let key = page.keys.first { return .end(.bulk(key)) }
             scan.recordsMax = min(4 * scan.recordsMax, PageScan.pageRecordsMax)
-            if let step = goOn(after: page) { return step }
+            if let step = nextRead(after: page) { return step }
             guard let rest else { return .end(.null) }
             self.rest = nil
             scan.positions = rest
@@ -94,8 +91,8 @@ public struct KeyWalk: Sendable {
         }
     }
 
-    /// The next page; nil where all positions were seen.
-    private mutating func goOn(after page: PageScan.Page) -> Step? {
+    /// The next page; nil if all positions have been read.
+    private mutating func nextRead(after page: PageScan.Page) -> Step? {
         guard let next = page.next?.position, next <= scan.positions.upperBound else { return nil }
         scan.positions = next...scan.positions.upperBound
         return .read(scan)

@@ -5,26 +5,22 @@ internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Makes a page of a scan from the records that a walk over the disk shows it, in their order.
+/// Builds a page of a scan from stored records, which it is given in order.
 public struct PageReader {
     private let scan: PageScan
     private let flushed: Timestamp
     private let nowMs: UInt64
     public private(set) var page = PageScan.Page()
     private var last: ScanCursor?
-    /// Bytes of records, and so of keys, of one page.
+    /// The bound on the size of a page's records, and so of its keys.
     static let bytesMax = 4 << 20
 
-    /// - Parameter flushed: what was written up to this stamp is dropped, though its record may be
-    ///   there yet.
+    /// - Parameter flushed: entries up to this timestamp are ignored, even if still stored.
     public init(_ scan: PageScan, flushed: Timestamp, nowMs: UInt64) {
         self.scan = scan
         self.flushed = flushed
         self.nowMs = nowMs
     }
-
-    /// Some records were passed that cannot be read.
-    public mutating func noteDamage() { page.isDamaged = true }
 
     /// Returns false when the page is full: it ends before this record.
     public mutating func add(_ recordKey: [UInt8], _ record: [UInt8]) -> Bool {

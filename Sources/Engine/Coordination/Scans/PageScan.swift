@@ -3,32 +3,33 @@ public import MartletEssentials
 public import MartletMembership
 public import MartletPlacement
 
-/// A look at the records of some positions, one page of it at a time.
+/// A scan of a range of ring positions, one page at a time.
 public struct PageScan: Sendable {
     public var positions: ClosedRange<Position>
     /// Nil for every key.
     public var match: Glob?
     /// As `TYPE` replies it; nil for every type.
     public var type: String?
-    /// Records to look at, at least; what shares a cursor is always read together.
+    /// Records to read. Those that share a cursor are read together, also past this bound.
     public var recordsMax: Int
-    /// Keys to find.
+    /// Keys after which the page ends.
     public var keysMax: Int
-    /// Where another node asks: the id of the share that it takes this one to keep, 0 for all keys.
+    /// In a peer's request: the ID of the `KeyShare` that it expects this node to store; 0 for all
+    /// keys.
     var share: UInt64?
 
-    /// Records of one page: some milliseconds of a worker's time.
+    /// Some milliseconds of a worker's time.
     public static let pageRecordsMax = 10_000
 
     public struct Page: Sendable, Equatable {
         public var keys: [[UInt8]] = []
-        /// Keys that some of the replicas that were asked show, and others do not.
-        var doubtful: [[UInt8]] = []
-        /// Where the next page begins; nil when all positions were seen.
+        /// Keys that only some of the responding replicas have listed.
+        var disputed: [[UInt8]] = []
+        /// Where the next page starts; nil if all positions have been read.
         public var next: ScanCursor?
-        /// Some of what lies in these positions cannot be read.
+        /// Some records in the range are corrupt.
         public var isDamaged = false
-        /// What this node has read for it. Not sent to others.
+        /// What this node has read for the page. Not sent to peers.
         var recordCount = 0
         var byteCount = 0
 
@@ -46,7 +47,7 @@ public struct PageScan: Sendable {
         self.keysMax = keysMax
     }
 
-    /// From the cursor to the end of the ring; nil where that is past its end.
+    /// From the cursor to the end of the ring; nil if the cursor is past the end.
     public init?(_ request: ScanRequest) {
         guard let cursor = ScanCursor(rawValue: request.cursor) else { return nil }
         self.init(
@@ -54,33 +55,36 @@ public struct PageScan: Sendable {
             type: request.type, recordsMax: request.count)
     }
 
-    /// What another node has asked for by `words`; nil where that is past the end of the ring.
-    public static func asked(by words: [[UInt8]]) throws(CommandFailure) -> PageScan? {
-        let hasShare = words.count >= 6 && words[words.count - 2] == shareWord
-        var scan = PageScan(try ScanRequest(arguments: words.dropLast(hasShare ? 2 : 0)))
-        scan?.share = hasShare ? UInt64(String(decoding: words[words.count - 1], as: UTF8.self)) : 0
+    /// Parses a peer's request; nil if its cursor is past the end of the ring.
+    public static func asked(by arguments: [[UInt8]]) throws(CommandFailure) -> PageScan? {
+        let hasShare = arguments.count >= 6 && arguments[arguments.count - 2] == shareOption
+        var scan = PageScan(try ScanRequest(arguments: arguments.dropLast(hasShare ? 2 : 0)))
+        scan?.share =
+            hasShare ? UInt64(String(decoding: arguments[arguments.count - 1], as: UTF8.self)) : 0
         return scan
     }
 
     /// The read that decides about a key on which replicas differ.
     public var probe: Operation { type == nil ? .exists : Operation("TYPE") }
 
-    private static let shareWord = Array("SHARE".utf8)
+    private static let shareOption = Array("SHARE".utf8)
 
-    /// As a node is asked for its page of it, which keeps these keys; nil for all.
-    func words(of share: KeyShare? = nil) -> [[UInt8]] {
+    /// The request for a peer that stores `share`; nil for all keys.
+    func arguments(of share: KeyShare? = nil) -> [[UInt8]] {
         let cursor = ScanCursor(before: positions.lowerBound)
-        var words = ["SCAN", "\(cursor.rawValue)", "COUNT", "\(recordsMax)"].map { Array($0.utf8) }
-        if let match { words += [Array("MATCH".utf8), match.pattern] }
-        if let type { words += [Array("TYPE".utf8), Array(type.utf8)] }
-        if let share { words += [Self.shareWord, Array("\(share.id)".utf8)] }
-        return words
+        var arguments = ["SCAN", "\(cursor.rawValue)", "COUNT", "\(recordsMax)"].map {
+            Array($0.utf8)
+        }
+        if let match { arguments += [Array("MATCH".utf8), match.pattern] }
+        if let type { arguments += [Array("TYPE".utf8), Array(type.utf8)] }
+        if let share { arguments += [Self.shareOption, Array("\(share.id)".utf8)] }
+        return arguments
     }
 
     // MARK: What one node holds
 
-    /// The part that `node` can show: up to where its run of partitions ends; nil where it does not
-    /// hold the first position, or fewer keys than it is taken to. Where replicas keep different
+    /// The part that `node` can read, up to the end of its run of partitions. Nil if it does not
+    /// hold the first position, or stores fewer keys than expected. If replicas store different
     /// keys, a run is one partition.
     public func part(heldBy node: NodeNumber, in topology: Topology) -> PageScan? {
         let (table, partitioning) = (topology.placement, topology.partitioning)
@@ -105,7 +109,7 @@ public struct PageScan: Sendable {
         part(heldBy: node, in: topology)?.positions == positions
     }
 
-    /// What a page of a part of this scan says of the whole.
+    /// Turns a page of `part` into a page of the whole scan.
     public func page(_ page: Page, of part: PageScan) -> Page {
         let end = part.positions.upperBound
         guard page.next == nil, end < positions.upperBound else { return page }

@@ -1,18 +1,17 @@
 public import MartletRESP
 
-/// A page of a scan, or the error that stands for it.
+/// A page of a scan, or an error.
 public enum ScanAnswer: Sendable, Equatable {
     case page(PageScan.Page)
     case failed(Reply)
 
-    public static let notHeld = failed(
-        .error("TRYAGAIN", .notDone, "the cluster's topology is changing"))
+    public static let notHeld = failed(CoordinationError.topologyChanging)
     static let unreachable = failed(
         .error("NOQUORUM", .notDone, "no replica of these keys can be reached"))
     public static let unreadable = failed(
         .error("ERR too few replicas can read all of their keys; see their logs"))
 
-    /// As SCAN answers: the next cursor, 0 at the end, and the keys.
+    /// The reply of `SCAN`: the next cursor, 0 at the end, and the keys.
     public var reply: Reply {
         switch self {
         case .failed(let reply): reply
@@ -23,7 +22,7 @@ public enum ScanAnswer: Sendable, Equatable {
         }
     }
 
-    /// Reads a page back from a reply to SCAN; nil stands for none at all.
+    /// Parses a peer's reply to `SCAN`; nil stands for no response.
     public init(_ reply: Reply?) {
         guard let reply else {
             self = .unreachable

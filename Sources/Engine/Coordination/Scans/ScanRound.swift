@@ -4,7 +4,7 @@ public import MartletMembership
 internal import MartletPlacement
 public import MartletRESP
 
-/// So many of these replicas have to show a page.
+/// How many of these replicas must return a page.
 public struct ScanQuorum: Sendable, Equatable {
     public let needed: Int
     public let nodes: [NodeNumber]
@@ -17,52 +17,52 @@ public struct ScanQuorum: Sendable, Equatable {
     fileprivate func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
 }
 
-/// One page of a scan, as a quorum of replicas holds it.
+/// Reads one page of a scan from a quorum of replicas.
 ///
-/// As many replicas are asked for it as a read of one key asks, so each key whose write was
-/// acknowledged is shown by one of them at least. What all show who keep it is there; what only
-/// some show is read as any key is, which also brings it to those that were behind.
+/// It asks as many replicas as a read does, so at least one lists each acknowledged key. A key
+/// exists if all responders that store it list it. Any other listed key is probed by a quorum read,
+/// which also repairs it.
 ///
-/// Whoever drives it carries out its effects and tells it what comes of them.
+/// The caller carries out the effects, and reports their results as events.
 public struct ScanRound: Sendable {
     public enum Event: Sendable {
-        /// One that was asked has answered.
+        /// A replica has responded.
         case told(ScanAnswer, by: NodeNumber)
-        /// What `KeyScan.probe` says of a key that was to be looked at.
+        /// The reply to `PageScan.probe` for a disputed key.
         case looked(at: [UInt8], Reply)
     }
 
     public enum Effect: Sendable, Equatable {
         /// Read the page from this node's own records.
         case read
-        /// Have another node read it, by this command.
+        /// Send this command to the node.
         case ask(NodeNumber, [[UInt8]])
-        /// Ask whether there is such a key, as clients do.
+        /// Run `PageScan.probe` on the key, like a client's command.
         case look(at: [UInt8])
-        /// The page, once and last.
+        /// The result. No effect follows it.
         case end(ScanAnswer)
     }
 
-    /// Keys that are looked at at once: a page may hold thousands.
-    static let looksMax = 64
+    /// Probes in flight: a page may hold thousands of disputed keys.
+    static let probesMax = 64
 
     public let scan: PageScan
     public let own: NodeNumber
     private let quorums: [ScanQuorum]
-    /// What those keep who do not keep all. Looked up and never iterated.
+    /// The keys of replicas that do not store all. Looked up and never iterated.
     private var shares: [NodeNumber: KeyShare] = [:]
     private var untried: [NodeNumber]
     private var pages: [PageScan.Page] = []
-    /// Who has shown them.
+    /// The nodes that have returned `pages`.
     private var answered: [NodeNumber] = []
-    private var underWay: [NodeNumber] = []
+    private var inFlight: [NodeNumber] = []
     private var failure: Reply?
-    /// What all replicas show, once they have told; keys that were looked at join it.
+    /// Set once the quorums have responded. Disputed keys are added as probes find them.
     private var merged: PageScan.Page?
-    private var looksUnderWay = 0
+    private var probesInFlight = 0
     private var isOver = false
 
-    /// - Parameter wanted: what the connection asks for.
+    /// - Parameter wanted: the connection's overrides.
     public init(
         _ scan: PageScan, _ wanted: ConsistencyOverride, _ rules: ConsistencyRules, own: NodeNumber,
         _ topology: Topology, canReach: (NodeNumber) -> Bool
@@ -75,7 +75,7 @@ public struct ScanRound: Sendable {
         for node in nodes { shares[node] = holding.share(readAt: node) }
     }
 
-    /// - Parameter nodes: whom to ask, in this order.
+    /// - Parameter nodes: the replicas to ask, in order.
     init(_ scan: PageScan, _ quorums: [ScanQuorum], asking nodes: [NodeNumber], own: NodeNumber) {
         self.scan = scan
         self.own = own
@@ -84,13 +84,14 @@ public struct ScanRound: Sendable {
     }
 
     public mutating func begin(into effects: inout [Effect]) {
-        guard let short = hopeless else { return ask(into: &effects) }
+        guard let short = unattainable else { return ask(into: &effects) }
         let count = short.count(among: untried)
         let text = "\(count) of \(short.needed) replicas of these keys can be reached"
         end(count == 0 ? .unreachable : .failed(.error("NOQUORUM", .notDone, text)), into: &effects)
     }
 
     public mutating func apply(_ event: Event, into effects: inout [Effect]) {
+        // A late response.
         guard !isOver else { return }
         switch event {
         case .told(let answer, let node): noteAnswer(answer, by: node, into: &effects)
@@ -98,20 +99,20 @@ public struct ScanRound: Sendable {
         }
     }
 
-    /// A quorum that cannot be had any more.
-    private var hopeless: ScanQuorum? {
-        quorums.first { $0.count(among: answered + underWay + untried) < $0.needed }
+    /// A quorum that can no longer be reached.
+    private var unattainable: ScanQuorum? {
+        quorums.first { $0.count(among: answered + inFlight + untried) < $0.needed }
     }
 
-    /// Asks as many replicas as are still needed. The others help out for one that cannot answer.
+    /// Asks as many replicas as are still needed. The others replace those that fail.
     private mutating func ask(into effects: inout [Effect]) {
         for quorum in quorums {
-            while quorum.count(among: answered + underWay) < quorum.needed,
+            while quorum.count(among: answered + inFlight) < quorum.needed,
                 let index = untried.firstIndex(where: quorum.nodes.contains)
             {
                 let node = untried.remove(at: index)
-                underWay.append(node)
-                effects.append(node == own ? .read : .ask(node, scan.words(of: shares[node])))
+                inFlight.append(node)
+                effects.append(node == own ? .read : .ask(node, scan.arguments(of: shares[node])))
             }
         }
     }
@@ -120,21 +121,21 @@ public struct ScanRound: Sendable {
         _ answer: ScanAnswer, by node: NodeNumber, into effects: inout [Effect]
     ) {
         guard merged == nil else { return }
-        underWay.removeAll { $0 == node }
+        inFlight.removeAll { $0 == node }
         switch answer {
         case .page(var page):
-            // It may not have dropped all yet that is only others'.
+            // It may still hold keys outside its share, until cleanup.
             if let share = shares[node] { page.keys = page.keys.filter(share.contains) }
             pages.append(page)
             answered.append(node)
         case .failed(let reply):
-            // A failure that another attempt may not have is the one to report.
+            // Prefer to report a failure that a retry may resolve.
             if failure.map(ScanRetry.isTransient) != true { failure = reply }
         }
         if quorums.allSatisfy({ $0.count(among: answered) >= $0.needed }) {
             merged = Self.merge(pages, of: scan, shares: answered.compactMap { shares[$0] })
-            look(into: &effects)
-        } else if hopeless != nil {
+            probe(into: &effects)
+        } else if unattainable != nil {
             let few = Reply.error("NOQUORUM", .notDone, "too few replicas of these keys answered")
             end(.failed(failure ?? few), into: &effects)
         } else {
@@ -142,25 +143,25 @@ public struct ScanRound: Sendable {
         }
     }
 
-    // MARK: Doubtful keys
+    // MARK: Disputed keys
 
-    private mutating func look(into effects: inout [Effect]) {
-        guard var page = merged else { return }
-        while looksUnderWay < Self.looksMax, let key = page.doubtful.popLast() {
-            looksUnderWay += 1
+    private mutating func probe(into effects: inout [Effect]) {
+        guard var page = merged else { fatalError("the pages have not been merged") }
+        while probesInFlight < Self.probesMax, let key = page.disputed.popLast() {
+            probesInFlight += 1
             effects.append(.look(at: key))
         }
         merged = page
-        if looksUnderWay == 0 { end(.page(page), into: &effects) }
+        if probesInFlight == 0 { end(.page(page), into: &effects) }
     }
 
     private mutating func noteAnswer(_ key: [UInt8], _ reply: Reply, into effects: inout [Effect]) {
-        looksUnderWay -= 1
+        probesInFlight -= 1
         if reply.isError { return end(.failed(reply), into: &effects) }
         if reply == scan.type.map(Reply.simple) ?? .integer(1), reply != .simple("none") {
             merged?.keys.append(key)
         }
-        look(into: &effects)
+        probe(into: &effects)
     }
 
     private mutating func end(_ answer: ScanAnswer, into effects: inout [Effect]) {
@@ -168,10 +169,10 @@ public struct ScanRound: Sendable {
         effects.append(.end(answer))
     }
 
-    /// What the pages say together, up to where the first of them ends. In the order of positions,
-    /// as far as all agree.
+    /// Merges the pages up to the earliest of their ends. Keys are in ring order as far as the
+    /// pages agree.
     ///
-    /// - Parameter shares: what those of the pages speak for that do not for all keys.
+    /// - Parameter shares: the keys of those responders that do not store all.
     static func merge(
         _ pages: [PageScan.Page], of scan: PageScan, shares: [KeyShare] = []
     ) -> PageScan.Page {
@@ -181,7 +182,7 @@ public struct ScanRound: Sendable {
         var merged = PageScan.Page()
         merged.next = pages.compactMap(\.next).min()
         let end = merged.next
-        // How many show each key, and in which order they came.
+        // How many pages list each key, and the order of first appearance.
         var counts: [[UInt8]: Int] = [:]
         var order: [[UInt8]] = []
         for page in pages {
@@ -199,7 +200,7 @@ public struct ScanRound: Sendable {
             if counts[key] == pages.count - shares.count(where: { !$0.contains(key) }) {
                 merged.keys.append(key)
             } else {
-                merged.doubtful.append(key)
+                merged.disputed.append(key)
             }
         }
         if let next = merged.next, next.position > scan.positions.upperBound { merged.next = nil }

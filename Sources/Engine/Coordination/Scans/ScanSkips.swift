@@ -14,10 +14,10 @@ public struct ScanSkips: Sendable {
     /// Disjoint, in no order.
     private var ranges: [ClosedRange<Position>] = []
 
-    /// Those of all shards.
+    /// Combines the skips of all shards.
     public init(joining parts: [ScanSkips]) { ranges = parts.flatMap(\.ranges) }
 
-    /// Those of one shard, as far as the page can reach.
+    /// The skips of one shard, as far as the page can reach.
     init(_ scan: PageScan, _ trees: Trees, _ vnodes: Vnodes, _ context: ShardContext) {
         let partitioning = context.routing.partitioning
         var valuesLeft = min(scan.recordsMax, PageScan.pageRecordsMax)
@@ -63,7 +63,7 @@ public struct ScanSkips: Sendable {
                 runsLeft -= 1
             }
             guard let next else { return }
-            // Those of the first leaf may lie before the start.
+            // The first leaf's values may lie before the start.
             if next != first { valuesLeft -= leaves[next].values }
             leaf = next + 1
         }
@@ -95,7 +95,7 @@ public struct ScanSkips: Sendable {
         return .page(page)
     }
 
-    /// What is left of `positions` to be read, ascending.
+    /// The ranges of `positions` that must be read, ascending.
     func remainder(of positions: ClosedRange<Position>) -> [ClosedRange<Position>] {
         var remainder: [ClosedRange<Position>] = []
         var start = positions.lowerBound

@@ -3,14 +3,13 @@ internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
 
-/// One transaction on keys of one slot, at its coordinator: which operations are due, and what the
-/// client is answered.
+/// The state machine of one transaction on keys of one slot. It takes the replies of its parts, and
+/// says which parts start next and what the client is answered.
 ///
-/// Operations on one key take effect in the order in which they were asked for, so commands on one
-/// key each run side by side. One on several keys may write late: the next waits for its end.
-/// A value that is fed replies and says what is next; it does no I/O.
+/// Operations on one key take effect in order, so single-key commands run concurrently. A multi-key
+/// command may write late, so the next command waits for its end.
 struct TransactionRun: Sendable {
-    /// An operation to begin now, under its number.
+    /// A single-key operation, and the number that its reply comes back with.
     struct Part: Sendable {
         let number: UInt32
         let request: KeyRequest
@@ -19,33 +18,33 @@ struct TransactionRun: Sendable {
 
     enum Step: Sendable {
         case begin([Part])
-        /// Whether others' commands are under way on the keys of these: to be told by `noteBusy`.
-        case look(ArraySlice<SlotTransaction.Command>)
+        /// Report with `noteBusy` on which keys of these commands others are still in flight.
+        case findBusy(ArraySlice<SlotTransaction.Command>)
         case wait
-        /// It takes long: to be asked again once others have had their turn.
-        case rest
+        /// A long computation pauses, so that other clients get a turn.
+        case yield
         case finished(Reply)
     }
 
-    /// Bytes of replies that one transaction gathers. What goes past them is answered by an error,
-    /// though it was done: peers take frames of so much, and the client its share of memory.
+    /// The bound on the size of all replies, set by the peer frame size and the client's memory. A
+    /// command past it is carried out, but its reply is an error.
     static let repliesBytesMax = 48 << 20
     private static let repliesTooLarge = Reply.error(
         "ERR", .done, "done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
 
-    /// Operations under way at once: a small part of what a shard takes on, so that others find
-    /// room beside a transaction of any size.
-    private static let underWayMax = 4096
-    /// Those that are begun, and commands that are looked at, in one go.
-    private static let atOnceMax = 1024
+    /// A small share of a shard's bound, so that a large transaction leaves room for other
+    /// commands.
+    private static let inFlightMax = 4096
+    /// Parts that are started, or commands that are checked, in one step.
+    private static let stepMax = 1024
 
-    /// Whom a reply is for.
+    /// Where a reply goes.
     private enum Target { case command(Int), part(Int) }
 
     /// Operations whose replies are needed together.
     private struct Stage {
         var replies: [Reply]
-        /// What they are a step of; nil for the look at the keys before all.
+        /// Their multi-key command; nil for the initial read of `keysToRead`.
         var plan: MultiKeyPlan?
         var command = 0
         var quorums = Quorums()
@@ -57,68 +56,69 @@ struct TransactionRun: Sendable {
     private var replies: [Reply]
     private var repliesBytes = 0
     private var targets: [Target] = []
-    private var missing = 0
+    private var inFlightCount = 0
     private var stage: Stage?
-    /// Of the stage, the requests that are not begun yet.
-    private var unbegun: ArraySlice<KeyRequest> = []
-    /// Commands whose keys have been looked at.
-    private var lookedAt = 0
-    /// Keys to be read before anything is done: those that are watched, in their order, and others
-    /// on which commands are under way that came earlier.
-    private var unsettled: [[UInt8]]
+    /// The stage's requests that have not started yet.
+    private var unstarted: ArraySlice<KeyRequest> = []
+    /// Commands whose keys have been checked for earlier commands in flight.
+    private var checkedCount = 0
+    /// Keys that are read first: the watched ones in order, then those with earlier commands in
+    /// flight.
+    private var keysToRead: [[UInt8]]
 
     init(_ transaction: SlotTransaction) {
         watches = transaction.watches
         commands = transaction.commands
-        unsettled = watches.map(\.key)
+        keysToRead = watches.map(\.key)
         replies = [Reply](repeating: .null, count: commands.count)
     }
 
-    /// Others' commands on these keys have not ended.
-    mutating func noteBusy(_ keys: [[UInt8]]) { unsettled += keys }
+    /// Earlier commands on these keys are still in flight.
+    mutating func noteBusy(_ keys: [[UInt8]]) { keysToRead += keys }
 
-    /// Takes the reply to the part with this number.
     mutating func note(_ number: UInt32, _ reply: Reply) {
-        missing -= 1
+        inFlightCount -= 1
         switch targets[Int(number)] {
         case .command(let index): keep(reply, index)
         case .part(let index): stage?.replies[index] = reply
         }
     }
 
-    /// Whether `advance` has something to say.
+    /// Whether `advance` can make progress.
     var isDue: Bool {
-        if missing == 0 { return true }
-        let hasMore = stage == nil ? next < commands.count : !unbegun.isEmpty
-        return hasMore && missing == Self.underWayMax / 2
+        if inFlightCount == 0 { return true }
+        let hasMore = stage == nil ? next < commands.count : !unstarted.isEmpty
+        return hasMore && inFlightCount == Self.inFlightMax / 2
     }
 
-    /// The rest is not carried out.
+    /// Fails everything that has not started with `reply`.
     mutating func abandon(_ reply: Reply) {
         for index in next..<commands.count { replies[index] = reply }
         next = commands.count
-        lookedAt = commands.count
-        unsettled = []
-        for index in unbegun.indices { stage?.replies[index] = reply }
-        unbegun = []
+        checkedCount = commands.count
+        keysToRead = []
+        for index in unstarted.indices { stage?.replies[index] = reply }
+        unstarted = []
     }
 
     mutating func advance() -> Step {
         while true {
-            if !unbegun.isEmpty || stage == nil, missing >= Self.underWayMax { return .wait }
-            if !unbegun.isEmpty { return beginMore() }
-            if lookedAt < commands.count {
-                let first = lookedAt
-                lookedAt = min(commands.count, first + Self.atOnceMax)
-                return .look(commands[first..<lookedAt])
+            if !unstarted.isEmpty || stage == nil, inFlightCount >= Self.inFlightMax {
+                return .wait
             }
-            if !unsettled.isEmpty {
-                let requests = unsettled.map { KeyRequest(key: $0, operation: .version) }
-                unsettled = []
+            if !unstarted.isEmpty { return beginMore() }
+            if checkedCount < commands.count {
+                let first = checkedCount
+                checkedCount = min(commands.count, first + Self.stepMax)
+                return .findBusy(commands[first..<checkedCount])
+            }
+            if !keysToRead.isEmpty {
+                let requests = keysToRead.map { KeyRequest(key: $0, operation: .version) }
+                keysToRead = []
                 return begin(Stage(replies: [], plan: nil), requests, Quorums())
             }
             if var done = stage {
-                guard missing == 0 else { return .wait }
+                guard inFlightCount == 0 else { return .wait }
                 stage = nil
                 guard done.plan != nil else {
                     if let end = refusal(after: done.replies) { return .finished(end) }
@@ -131,19 +131,19 @@ struct TransactionRun: Sendable {
                 case .later:
                     done.replies = []
                     stage = done
-                    return .rest
+                    return .yield
                 case nil: break
                 }
                 continue
             }
             guard next < commands.count else {
-                return missing == 0 ? .finished(.array(replies)) : .wait
+                return inFlightCount == 0 ? .finished(.array(replies)) : .wait
             }
             if let step = beginNext() { return step }
         }
     }
 
-    /// Why nothing is done: a key that was watched has changed, or cannot be read.
+    /// The reply that aborts the transaction if a watched key has changed or a read has failed.
     private func refusal(after versions: [Reply]) -> Reply? {
         if let failed = versions.first(where: \.isError) { return failed }
         let areUnchanged = zip(watches, versions).allSatisfy {
@@ -155,12 +155,11 @@ struct TransactionRun: Sendable {
     private mutating func beginNext() -> Step? {
         let index = next
         let command = commands[index]
+        next += 1
         switch Invocation.interpret(arguments: command.words) {
         case .key(let request):
-            next += 1
             return .begin([part(request, command.quorums, .command(index))])
         case .plan(var plan):
-            next += 1
             switch plan.advance(replies: []) {
             case .requests(let requests):
                 let stage = Stage(replies: [], plan: plan, command: index)
@@ -168,13 +167,10 @@ struct TransactionRun: Sendable {
             case .finished(let reply): keep(reply, index)
             case .later:
                 stage = Stage(replies: [], plan: plan, command: index)
-                return .rest
+                return .yield
             }
-        case .failure(let reply):
-            next += 1
-            keep(reply, index)
+        case .failure(let reply): keep(reply, index)
         case .session:
-            next += 1
             keep(.error("ERR a command without a key was handed over in a transaction"), index)
         }
         return nil
@@ -187,14 +183,14 @@ struct TransactionRun: Sendable {
         stage.replies = [Reply](repeating: .null, count: requests.count)
         stage.quorums = quorums
         self.stage = stage
-        unbegun = requests[...]
+        unstarted = requests[...]
         return beginMore()
     }
 
     private mutating func beginMore() -> Step {
-        guard let quorums = stage?.quorums else { return .wait }
-        let some = unbegun.prefix(Self.atOnceMax)
-        unbegun = unbegun.dropFirst(some.count)
+        guard let quorums = stage?.quorums else { fatalError("no stage is in progress") }
+        let some = unstarted.prefix(Self.stepMax)
+        unstarted = unstarted.dropFirst(some.count)
         return .begin(zip(some.indices, some).map { part($1, quorums, .part($0)) })
     }
 
@@ -202,7 +198,7 @@ struct TransactionRun: Sendable {
         _ request: KeyRequest, _ quorums: Quorums, _ target: Target
     ) -> Part {
         targets.append(target)
-        missing += 1
+        inFlightCount += 1
         return Part(number: UInt32(targets.count - 1), request: request, quorums: quorums)
     }
 

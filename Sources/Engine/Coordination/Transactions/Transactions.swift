@@ -69,9 +69,8 @@ struct Transactions: Sendable {
             guard let step = running[slot]?.run.advance() else { return .release(slot: slot) }
             switch step {
             case .wait: continue
-            case .rest:
-                yielded.insert(slot, at: slot == resumed ? 0 : yielded.count)
-            case .look(let commands):
+            case .yield: yielded.insert(slot, at: slot == resumed ? 0 : yielded.count)
+            case .findBusy(let commands):
                 startedCount += commands.count / 8
                 due.append(slot)
                 return .findBusy(
