@@ -18,6 +18,7 @@ import Testing
         }
         let taken = early.take().map(\.node.rawValue)
         #expect(taken == [2, 2, 3])
-        #expect(early.count == 0)
+        let left = early.take()
+        #expect(left.isEmpty)
     }
 }

@@ -29,7 +29,8 @@ import Testing
         #expect(accounts.records == 6 && accounts.bytes == 60)
         #expect(accounts.records(of: Self.two) == 5)
         let sum = accounts.summary(of: Self.two)
-        #expect(sum.records == 5 && sum.bytes == 50 && sum.oldestMs == 20 && sum.dirty == 0)
+        #expect(sum.records == 5 && sum.bytes == 50 && sum.oldestMs == 20)
+        #expect(accounts.dirty(of: Self.two).isEmpty)
         accounts.update(Self.two, PartitionID(rawValue: 5), partitions: 64) {
             $0 = HintAccounts.Account()
         }

@@ -29,9 +29,10 @@ import Testing
         keep(&pass, 11, first)
         keep(&pass, 12, Hold(batch: 1, isDurable: true))
         pass.noteClosed(1)
-        #expect(pass.isWriting && release(&pass).isEmpty)
+        #expect(pass.writtenBatch < pass.closedBatch && release(&pass).isEmpty)
         pass.noteWritten(1)
-        #expect(!pass.isWriting && release(&pass).isEmpty && pass.mayLeave(first))
+        #expect(
+            pass.writtenBatch == pass.closedBatch && release(&pass).isEmpty && pass.mayLeave(first))
         pass.noteWritten(2)
         #expect(release(&pass) == [10, 11])
         #expect(pass.heldCount == 1)
@@ -47,7 +48,9 @@ import Testing
         keep(&pass, 1, Hold(batch: 1, isDurable: false))
         pass.noteWritten(1)
         #expect(release(&pass) == [1])
-        #expect(pass.isWriting && !pass.mayLeave(Hold(batch: 2, isDurable: false)))
+        #expect(
+            pass.writtenBatch < pass.closedBatch && !pass.mayLeave(Hold(batch: 2, isDurable: false))
+        )
     }
 
     @Test func `replies that have waited for too long are given up once, messages never`() {

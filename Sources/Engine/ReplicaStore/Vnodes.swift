@@ -103,9 +103,6 @@ public struct Vnodes: Sendable {
     /// The change in each partition's key count; empty if nothing has changed.
     public var changes: [Int] { vnodes.map(\.keyChange) }
 
-    /// The sum of all changes.
-    public var sum: Int { vnodes.reduce(0) { $0 + $1.keyChange } }
-
     /// Whether it is known how many keys the partition has.
     public func hasCounted(_ partition: PartitionID) -> Bool {
         partition.index < vnodes.count && vnodes[partition.index].keysBefore != nil

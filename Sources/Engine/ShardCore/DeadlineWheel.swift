@@ -26,11 +26,6 @@ struct DeadlineWheel: Sendable {
         filled[bucket / 64] |= 1 << UInt64(bucket % 64)
     }
 
-    /// When an ID with this deadline comes due: up to a tick late, or early if beyond the wheel.
-    func turnNs(atNs deadlineNs: UInt64) -> UInt64 {
-        currentNs + UInt64(steps(to: deadlineNs)) * tickNs
-    }
-
     /// Aligns all wheels, so that one tick serves them all.
     private func beginNs(of nowNs: UInt64) -> UInt64 { nowNs - nowNs % tickNs }
 

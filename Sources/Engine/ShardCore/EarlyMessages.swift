@@ -28,9 +28,7 @@ struct EarlyMessages: Sendable {
     /// In order of arrival, and so of deadline.
     private var waiting: [Waiting] = []
     /// Bytes of the values that wait.
-    private(set) var bytes = 0
-
-    var count: Int { waiting.count }
+    private var bytes = 0
 
     /// Holds a message for a newer topology; false if that cannot help or the queue is full.
     mutating func holds(

@@ -23,9 +23,6 @@ public struct Pass: Sendable {
 
     package var heldCount: Int { heldForWritten.count + heldForDurable.count }
 
-    /// Whether a closed batch is not written yet.
-    public var isWriting: Bool { writtenBatch < closedBatch }
-
     /// Whether an effect with this hold may run.
     @inlinable
     public func mayLeave(_ hold: Hold) -> Bool {

@@ -30,6 +30,6 @@ extension HintStatistics {
         self.init(
             target: target, records: sum.records, bytes: sum.bytes, oldestMs: sum.oldestMs,
             isDelivering: delivery?.isRunning ?? false, rate: delivery?.rate ?? 0,
-            delivered: delivery?.delivered ?? 0, dirty: accounts.dirty(of: target).map(\.partition))
+            delivered: delivery?.delivered ?? 0, dirty: accounts.dirty(of: target))
     }
 }

@@ -118,24 +118,16 @@ struct HintAccounts: Sendable {
     }
 
     /// The sums over one target's partitions.
-    func summary(of target: NodeNumber) -> (records: Int, bytes: Int, oldestMs: Int64?, dirty: Int)
-    {
-        guard let queue = queue(of: target) else { return (0, 0, nil, 0) }
-        var oldestMs = Int64.max
-        var dirty = 0
-        for account in queue.accounts {
-            if account.records > 0 { oldestMs = min(oldestMs, account.oldestMs) }
-            if account.dirtySinceMs > 0 { dirty += 1 }
-        }
-        return (queue.records, queue.bytes, oldestMs == .max ? nil : oldestMs, dirty)
+    func summary(of target: NodeNumber) -> (records: Int, bytes: Int, oldestMs: Int64?) {
+        guard let queue = queue(of: target) else { return (0, 0, nil) }
+        let oldestMs = queue.accounts.lazy.filter { $0.records > 0 }.map(\.oldestMs).min()
+        return (queue.records, queue.bytes, oldestMs)
     }
 
-    /// The partitions in which hints for `target` were dropped, and since when.
-    func dirty(of target: NodeNumber) -> [(partition: PartitionID, sinceMs: UInt64)] {
-        guard let queue = queue(of: target) else { return [] }
-        return queue.accounts.enumerated().compactMap { index, account in
-            account.dirtySinceMs > 0
-                ? (PartitionID(rawValue: UInt16(index)), account.dirtySinceMs) : nil
+    /// The partitions in which hints for `target` were dropped.
+    func dirty(of target: NodeNumber) -> [PartitionID] {
+        (queue(of: target)?.accounts ?? []).enumerated().compactMap { index, account in
+            account.dirtySinceMs > 0 ? PartitionID(rawValue: UInt16(index)) : nil
         }
     }
 
