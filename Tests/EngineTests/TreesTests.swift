@@ -60,13 +60,16 @@ import Testing
             trees.note(positions[index], names[index], from: .none, to: marks[index])
         }
         let first = try #require(nextScan(&trees, &context))
-        #expect(
-            trees.finishScan(first.token, .chunk(Array(records[..<2]), next: names[2]), &context))
+        var findings: [TreeFinding] = []
+        trees.finishScan(
+            first.token, .chunk(Array(records[..<2]), next: names[2]), into: &findings, &context)
         let changed = KeyMark(value: 77, isTombstone: false)
         trees.note(positions[1], names[1], from: marks[1], to: changed)
         let second = try #require(nextScan(&trees, &context))
         trees.note(positions[3], names[3], from: marks[3], to: changed)
-        #expect(trees.finishScan(second.token, .chunk(Array(records[2...]), next: nil), &context))
+        trees.finishScan(
+            second.token, .chunk(Array(records[2...]), next: nil), into: &findings, &context)
+        #expect(findings.isEmpty)
         let tree = try #require(trees[partition])
         #expect(tree.scale == 1)
         #expect(

@@ -163,18 +163,21 @@ struct ObjectCache {
     mutating func removeWritten(
         in slots: Range<Int>, where isConcerned: (Position, UInt64) -> Bool
     ) -> [Position] {
-        var pinned: [Position] = []
+        removeUnpinned(in: slots, where: isConcerned).map { self[$0].key.position }
+    }
+
+    /// Returns the slots of the concerned entries that are pinned, ascending.
+    private mutating func removeUnpinned(
+        in slots: Range<Int>, where isConcerned: (Position, UInt64) -> Bool
+    ) -> [Int] {
+        var pinned: [Int] = []
         for index in slots {
             let isDue = look(index) { cached in
                 cached.isOccupied && !cached.isFallback
                     && isConcerned(cached.key.position, cached.batch)
             }
             guard isDue else { continue }
-            if self[index].pins == 0 {
-                remove(index)
-            } else {
-                pinned.append(self[index].key.position)
-            }
+            if self[index].pins == 0 { remove(index) } else { pinned.append(index) }
         }
         return pinned
     }
@@ -198,17 +201,8 @@ struct ObjectCache {
         // No sweep is running.
         guard let first = sweepNext else { return }
         let end = first + min(steps, slotCount - first)
-        for index in first..<end {
-            let isDue = look(index) { cached in
-                cached.isOccupied && !cached.isFallback && isGone(cached.key.position)
-            }
-            guard isDue else { continue }
-            if self[index].pins == 0 {
-                remove(index)
-            } else {
-                firstPinnedSlot = firstPinnedSlot ?? index
-            }
-        }
+        let pinned = removeUnpinned(in: first..<end) { position, _ in isGone(position) }
+        firstPinnedSlot = firstPinnedSlot ?? pinned.first
         if end < slotCount {
             sweepNext = end
         } else {

@@ -12,14 +12,14 @@ extension ReplicaStore {
         of partition: PartitionID, to cutMs: UInt64, _ context: inout ShardContext
     ) {
         // The watermark may be that far already.
-        guard trees.advanceWatermark(of: partition, to: cutMs) else { return }
+        guard trees.whole.advanceWatermark(of: partition, to: cutMs) else { return }
         context.batches.noteStore()
         passWatermark(of: partition, &context)
     }
 
     /// Call when the partition's watermark is not the cluster's.
     mutating func resetWatermark(of partition: PartitionID, _ context: inout ShardContext) {
-        if trees.resetWatermark(of: partition) { context.batches.noteStore() }
+        if trees.whole.resetWatermark(of: partition) { context.batches.noteStore() }
     }
 
     /// Makes future timestamps later than the watermark, even if the clock has gone back: an older

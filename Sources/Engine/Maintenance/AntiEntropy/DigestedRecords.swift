@@ -64,16 +64,6 @@ struct DigestedRecords: Sendable {
     }
 }
 
-extension Record {
-    /// Nil for a record that is not an object's head.
-    var objectKey: ObjectKey? {
-        switch RecordKind(of: key) {
-        case .head(let key): key
-        case .unknown: nil
-        }
-    }
-}
-
 extension [Record] {
     /// The records as they are sent to another replica.
     var entries: [HandoffEntry] {

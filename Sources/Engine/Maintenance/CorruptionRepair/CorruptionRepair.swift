@@ -80,7 +80,9 @@ struct CorruptionRepair: MaintenanceJob {
         _ context: inout ShardContext
     ) {
         guard token.family == .objects else { return }
-        for finding in store.trees.finishScan(token.number, outcome, &context) {
+        var findings: [TreeFinding] = []
+        store.trees.each { $0.finishScan(token.number, outcome, into: &findings, &context) }
+        for finding in findings {
             switch finding {
             case .corruptRecord(let name): Self.report(recordKey: name, &outbox, &context)
             case .recordsLost(let partition):

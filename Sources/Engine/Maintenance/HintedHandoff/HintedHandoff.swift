@@ -116,9 +116,7 @@ struct HintedHandoff: MaintenanceJob {
         guard bytesInFlight == 0 else { return }
         // What was refused, or has changed meanwhile, goes with the next pass.
         let records = delivery.deliveredInPass
-        endPass(index)
-        deliveries[index].pause(
-            hasFailed: records == 0 || delivery.hasSkipped, context.now.monotonicNs)
+        pause(index, hasFailed: records == 0 || delivery.hasSkipped, context.now.monotonicNs)
         if records > 0 {
             let left = hints.accounts.records(of: delivery.target)
             context.effects.append(
@@ -134,11 +132,16 @@ struct HintedHandoff: MaintenanceJob {
         deliveries[index].scan = nil
     }
 
+    /// Ends the pass, and delays the next.
+    private mutating func pause(_ index: Int, hasFailed: Bool, _ nowNs: UInt64) {
+        endPass(index)
+        deliveries[index].pause(hasFailed: hasFailed, nowNs)
+    }
+
     private mutating func fail(_ chunk: Chunk, _ nowNs: UInt64) {
         // Another chunk of the pass has failed already.
         guard let index = runningDelivery(to: chunk.target) else { return }
-        endPass(index)
-        deliveries[index].pause(hasFailed: true, nowNs)
+        pause(index, hasFailed: true, nowNs)
     }
 
     // MARK: Chunks
@@ -152,9 +155,7 @@ struct HintedHandoff: MaintenanceJob {
         else { return }
         let (target, nowNs) = (deliveries[index].target, context.now.monotonicNs)
         switch outcome {
-        case .overloaded:
-            endPass(index)
-            deliveries[index].pause(hasFailed: true, nowNs)
+        case .overloaded: pause(index, hasFailed: true, nowNs)
         case .unreadable:
             // The rest of the partition must not hold up the others. The next pass tries again, and
             // anti-entropy is to look there.
@@ -173,13 +174,12 @@ struct HintedHandoff: MaintenanceJob {
                     send(records, as: chunk, to: node, &store, &context)
                 }
                 if groups.isEmpty, !context.routing.isTiered {
-                    endPass(index)
-                    deliveries[index].pause(hasFailed: false, nowNs)
+                    pause(index, hasFailed: false, nowNs)
                 }
             } else if scan.isFromStart, next == nil, scan.since == store.hints.changes.last {
                 // The account counts hints that do not exist.
                 var account = store.hints.accounts.account(target, scan.partition)
-                (account.records, account.bytes, account.oldestMs) = (0, 0, 0)
+                account.removeHints()
                 store.hints.keep(account, of: target, scan.partition, &context)
             }
         }
@@ -262,9 +262,7 @@ struct HintedHandoff: MaintenanceJob {
             removed += 1
         }
         if removed > 0 || account.dirtySinceMs > 0 {
-            if account.records <= 0 {
-                (account.records, account.bytes, account.oldestMs) = (0, 0, 0)
-            }
+            if account.records <= 0 { account.removeHints() }
             store.hints.keep(account, of: chunk.target, chunk.partition, &context)
         }
         context.counters.hintsDelivered += UInt64(removed)

@@ -62,11 +62,8 @@ extension TombstoneGC {
                 send(message, .comparison(with: peer, .push(part)), to: [peer])
             case .cancelComparison(let peer):
                 requests.cancel {
-                    if case .comparison(peer, _) = $0.kind {
-                        $0.partition == partition
-                    } else {
-                        false
-                    }
+                    guard case .comparison(peer, _) = $0.kind else { return false }
+                    return $0.partition == partition
                 }
             case .scan(let range, let peer):
                 guard let payer = store.purgePayer(orWakeAt: &scanWakeNs, &context) else {

@@ -21,6 +21,8 @@ struct HintAccounts: Sendable {
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
 
+        mutating func removeHints() { (records, bytes, oldestMs) = (0, 0, 0) }
+
         /// Adds the account of a partition that was split into `parts`.
         mutating func add(_ other: Account, parts: Int) {
             oldestMs = records > 0 ? min(oldestMs, other.oldestMs) : other.oldestMs
@@ -52,11 +54,7 @@ struct HintAccounts: Sendable {
     /// The nodes that have hints in `partition`, ascending.
     func targets(in partition: PartitionID) -> [NodeNumber] {
         guard records > 0 else { return [] }
-        var found: [NodeNumber] = []
-        for queue in queues where queue.accounts[partition.index].records > 0 {
-            found.append(queue.target)
-        }
-        return found
+        return queues.compactMap { $0.accounts[partition.index].records > 0 ? $0.target : nil }
     }
 
     func records(of target: NodeNumber) -> Int { queue(of: target)?.records ?? 0 }

@@ -12,7 +12,7 @@ struct HintCache: Sendable {
     struct Copy: Sendable {
         let target: NodeNumber
         var object: Object
-        /// Bytes of its key and value, as they are stored.
+        /// Bytes of its key and value, as they are stored; 0 before the first write.
         var size: Int
     }
 

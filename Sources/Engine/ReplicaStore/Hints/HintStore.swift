@@ -156,7 +156,9 @@ struct HintStore: Sendable {
     ) {
         switch task {
         case .keep(let record, let target, let receipt):
-            keep(record, key, for: target, receipt, task, partition, &context)
+            if let refusal = keep(record, key, for: target, receipt, partition, &context) {
+                abandon(task, key, partition, refusal, &context)
+            }
         case .read(let token):
             reports.post(.finished(token, .read(cache[key] ?? .init())), &context)
         case .settle: settleStamps(of: key, partition, &context)
@@ -179,73 +181,76 @@ struct HintStore: Sendable {
 
     // MARK: Keeping
 
+    /// Returns the reason if the hint is not stored.
     private mutating func keep(
         _ record: [UInt8], _ key: ObjectKey, for target: NodeNumber, _ receipt: HintTask.Receipt?,
-        _ task: HintTask, _ partition: PartitionID, _ context: inout ShardContext
-    ) {
+        _ partition: PartitionID, _ context: inout ShardContext
+    ) -> StoreRefusal? {
         guard let object = try? Object(decoding: record) else {
             context.counters.corruptRecords += 1
-            return abandon(task, key, partition, .corrupt, &context)
+            return .corrupt
         }
         guard context.clock.accepts(object.latestStamp, context.now) else {
             context.counters.stampsRefused += 1
-            return abandon(task, key, partition, .clock, &context)
+            return .clock
         }
         if receipt?.isLocalWrite == false, context.isSpaceLow,
             object.isLive(nowMs: context.now.wallMs)
         {
-            return abandon(task, key, partition, .diskFull, &context)
+            return .diskFull
         }
-        store(object, record, key, target, partition, &context)
-        guard let receipt else { return }
+        if let merged = merge(object, record, into: key, target, nowMs: context.expiredMs) {
+            context.counters.hintsStored += 1
+            write(merged, key, target, partition, &context)
+            enforceBounds(&context)
+        }
+        guard let receipt else { return nil }
         // The size bound may have dropped the new hint at once.
-        guard accounts.account(target, partition).records > 0 else {
-            return abandon(task, key, partition, .overloaded, &context)
-        }
+        guard accounts.account(target, partition).records > 0 else { return .overloaded }
         acknowledge(receipt, key, target, &context)
+        return nil
     }
 
-    /// Merges an object into the hint for `target` and stores what has changed.
-    private mutating func store(
-        _ object: Object, _ record: [UInt8], _ key: ObjectKey, _ target: NodeNumber,
-        _ partition: PartitionID, _ context: inout ShardContext
-    ) {
-        var stored = record
-        var sizeBefore: Int?
-        let nowMs = context.expiredMs
-        let isChanged = cache.update(key) { entry in
+    /// Merges an object into the cached hint for `target`. Returns the record to store; nil if the
+    /// hint includes the object already.
+    private mutating func merge(
+        _ object: Object, _ record: [UInt8], into key: ObjectKey, _ target: NodeNumber,
+        nowMs: UInt64
+    ) -> [UInt8]? {
+        cache.update(key) { entry -> [UInt8]? in
             guard let index = entry.copies.firstIndex(where: { $0.target == target }) else {
                 entry.copies.append(HintCache.Copy(target: target, object: object, size: 0))
-                return true
+                return record
             }
-            sizeBefore = entry.copies[index].size
-            guard entry.copies[index].object.merge(object, nowMs: nowMs) else { return false }
-            if entry.copies[index].object != object {
-                stored = entry.copies[index].object.encoded()
-            }
-            return true
-        }
-        // The stored hint may include it already.
-        guard isChanged == true else { return }
-        context.counters.hintsStored += 1
-        var account = accounts.account(target, partition)
-        if account.records == 0 { account.oldestMs = context.now.monotonicMs }
+            guard entry.copies[index].object.merge(object, nowMs: nowMs) else { return nil }
+            let merged = entry.copies[index].object
+            return merged == object ? record : merged.encoded()
+        } ?? nil
+    }
+
+    /// Adds the record of a cached hint, and its account, to the open batch.
+    private mutating func write(
+        _ record: [UInt8], _ key: ObjectKey, _ target: NodeNumber, _ partition: PartitionID,
+        _ context: inout ShardContext
+    ) {
         let name = HintRecord.key(target, key)
-        let value = HintRecord.value(sinceMs: context.now.wallMs, record: stored)
-        let size = name.count + value.count
-        account.records += sizeBefore == nil ? 1 : 0
-        account.bytes += size - (sizeBefore ?? 0)
-        let number = context.batches.open
+        let value = HintRecord.value(sinceMs: context.now.wallMs, record: record)
+        let (size, batch) = (name.count + value.count, context.batches.open)
+        var sizeBefore = 0
         _ = cache.update(key) { entry in
-            entry.batch = number
+            entry.batch = batch
             for index in entry.copies.indices where entry.copies[index].target == target {
+                sizeBefore = entry.copies[index].size
                 entry.copies[index].size = size
             }
         }
+        var account = accounts.account(target, partition)
+        if account.records == 0 { account.oldestMs = context.now.monotonicMs }
+        if sizeBefore == 0 { account.records += 1 }
+        account.bytes += size - sizeBefore
         changes.note(key, of: target)
-        context.effects.append(.write(.put(.hints, key: name, value: value)))
+        context.write(.put(.hints, key: name, value: value))
         keep(account, of: target, partition, &context)
-        enforceBounds(&context)
     }
 
     /// Acknowledges a hint once its batch is safe. Until then a later hint may cause it to be
@@ -298,31 +303,13 @@ struct HintStore: Sendable {
     ) {
         // Without the common time, no timestamp can be judged.
         guard context.clock.isSound else { return }
-        let limit = context.clock.stampLimit(context.now)
-        let (least, number, wallMs) = (
-            context.clock.settledStamp, context.batches.open, context.now.wallMs
-        )
-        for place in cache[key]?.copies.indices ?? 0..<0 {
-            let settled = cache.update(key) { entry -> (HintCache.Copy, [UInt8], Int)? in
-                let before = entry.copies[place].size
-                guard entry.copies[place].object.settleStamps(past: limit, to: least) else {
-                    return nil
-                }
-                let record = entry.copies[place].object.encoded()
-                let value = HintRecord.value(sinceMs: wallMs, record: record)
-                let name = HintRecord.key(entry.copies[place].target, key)
-                entry.copies[place].size = name.count + value.count
-                entry.batch = number
-                return (entry.copies[place], value, name.count + value.count - before)
-            }
-            guard let (copy, value, growth) = settled ?? nil else { continue }
+        let (limit, least) = (context.clock.stampLimit(context.now), context.clock.settledStamp)
+        for (place, copy) in (cache[key]?.copies ?? []).enumerated() {
+            var object = copy.object
+            guard object.settleStamps(past: limit, to: least) else { continue }
             context.counters.stampsSettled += 1
-            changes.note(key, of: copy.target)
-            let name = HintRecord.key(copy.target, key)
-            context.effects.append(.write(.put(.hints, key: name, value: value)))
-            var account = accounts.account(copy.target, partition)
-            account.bytes += growth
-            keep(account, of: copy.target, partition, &context)
+            _ = cache.update(key) { $0.copies[place].object = object }
+            write(object.encoded(), key, copy.target, partition, &context)
         }
     }
 
@@ -386,7 +373,7 @@ struct HintStore: Sendable {
             if isRenamed { keep(accounts.account(target, part), of: target, part, &context) }
         }
         guard isRenamed, !parts.isEmpty else { return }
-        context.effects.append(.write(.delete(.hints, key: HintRecord.accountKey(target, name))))
+        context.write(.delete(.hints, key: HintRecord.accountKey(target, name)))
     }
 
     /// Updates an account in memory and in the open batch.
@@ -481,10 +468,8 @@ struct HintStore: Sendable {
         loads.makeStale()
         changes.forgetAll()
         let range = HintRecord.range(target, context.routing.partitioning.positions(of: partition))
-        context.effects.append(.write(.deleteRange(.hints, from: range.start, to: range.end)))
-        var account = HintAccounts.Account()
-        account.dirtySinceMs = dirtySinceMs
-        keep(account, of: target, partition, &context)
+        context.write(.deleteRange(.hints, from: range.start, to: range.end))
+        keep(HintAccounts.Account(dirtySinceMs: dirtySinceMs), of: target, partition, &context)
         dropBatch = context.batches.open
     }
 

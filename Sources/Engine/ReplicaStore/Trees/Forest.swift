@@ -12,7 +12,7 @@ internal import MartletRecords
 /// others, and counted once when the share is new.
 struct Forest: Sendable {
     /// The trees of all keys. They also hold the purge watermarks.
-    private(set) var whole: Trees
+    var whole: Trees
     /// Usually empty.
     private var shared: [Trees] = []
 
@@ -110,43 +110,18 @@ struct Forest: Sendable {
         }
     }
 
-    mutating func advanceWatermark(of partition: PartitionID, to cutMs: UInt64) -> Bool {
-        whole.advanceWatermark(of: partition, to: cutMs)
-    }
-
-    mutating func resetWatermark(of partition: PartitionID) -> Bool {
-        whole.resetWatermark(of: partition)
-    }
-
     /// Sets the tree of all keys. The per-share trees must be recounted, unless it is empty.
     mutating func set(_ tree: SumTree, of partition: PartitionID) {
         each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }
     }
 
-    /// Handles a scan result if it belongs to a recount.
-    mutating func finishScan(_ token: UInt64, _ outcome: ScanOutcome, _ context: inout ShardContext)
-        -> [TreeFinding]
-    {
-        var findings: [TreeFinding] = []
-        each {
-            if $0.finishScan(token, outcome, &context) {
-                findings += exchange(&$0.findings, with: [])
-            }
-        }
-        return findings
-    }
 }
 
 extension [Record] {
     /// The records in the share; all for nil.
     func filter(by share: KeyShare?) -> [Record] {
         guard let share else { return self }
-        return filter { record in
-            switch RecordKind(of: record.key) {
-            case .head(let key): share.contains(key.bytes)
-            case .unknown: false
-            }
-        }
+        return filter { $0.objectKey.map { share.contains($0.bytes) } ?? false }
     }
 }
 

@@ -87,45 +87,46 @@ struct Recount: Sendable {
     var isEmpty: Bool { segment == 0 && sum == .zero && stored.isEmpty }
 
     /// - Parameter set: receives each completed segment, unless the tree is being refined.
-    /// - Returns: the corrupt records, and whether any context names a departed member.
     mutating func count(
-        _ records: [Record], _ next: [UInt8]?, _ routing: Routing, _ set: (Int, KeySum) -> Void
-    ) -> (damaged: [Record], hasDeparted: Bool) {
-        let partitioning = routing.partitioning
-        var damaged: [Record] = []
+        _ records: [Record], _ next: [UInt8]?, _ routing: Routing, _ findings: inout [TreeFinding],
+        _ set: (Int, KeySum) -> Void
+    ) {
+        let (partitioning, scale) = (routing.partitioning, scale)
+        func segmentOf(_ name: [UInt8]) -> Int {
+            Segments.index(of: RecordKey.position(of: name), partitioning, scale: scale)
+        }
         var hasDeparted = false
+        // Sums do not depend on the order.
         var found = stored.filter { name, _ in
             next.map { name.lexicographicallyPrecedes($0) } ?? true
-        }.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+        }
+        .map { (segment: segmentOf($0.key), digest: $0.value) }
         for record in records where stored[record.key] == nil {
             // Every record is a head, so one that does not decode is corrupt.
             guard let object = try? Object(decoding: record.value) else {
-                damaged.append(record)
+                findings.append(.corruptRecord(name: record.key))
                 continue
             }
-            found.append((record.key, object.digest(at: RecordKey.position(of: record.key))))
+            let digest = object.digest(at: RecordKey.position(of: record.key))
+            found.append((segmentOf(record.key), digest))
             hasDeparted = hasDeparted || !object.idleActors(of: routing.departed).isEmpty
         }
+        if hasDeparted { findings.append(.departedActors(partition)) }
         let each = Segments.count(of: partitioning, scale: scale)
-        let end =
-            next.map {
-                Segments.index(of: RecordKey.position(of: $0), partitioning, scale: scale)
-            } ?? each
-        // The chunk spans from the current segment to the start of the next chunk.
-        var sums = Array(repeating: KeySum.zero, count: end - segment + 1)
-        sums[0] = sum
-        for (name, mark) in found {
-            let place = Segments.index(
-                of: RecordKey.position(of: name), partitioning, scale: scale)
-            sums[place - segment].replace(.none, with: mark)
+        // The segment in which the next chunk begins stays open.
+        found.append((next.map(segmentOf) ?? each, .none))
+        for (place, digest) in found.sorted(by: { $0.segment < $1.segment }) {
+            while segment < place {
+                if finer == nil {
+                    set(segment, sum)
+                } else {
+                    finer?.set(sum, of: segment, of: each)
+                }
+                (segment, sum) = (segment + 1, .zero)
+            }
+            sum.replace(.none, with: digest)
         }
-        for (place, sum) in zip(segment..<end, sums) {
-            if finer == nil { set(place, sum) } else { finer?.set(sum, of: place, of: each) }
-        }
-        segment = end
-        sum = sums[sums.count - 1]
         from = next ?? from
         forget()
-        return (damaged, hasDeparted)
     }
 }

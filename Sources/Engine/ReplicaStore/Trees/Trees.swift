@@ -48,8 +48,6 @@ struct Trees: Sendable {
     private(set) var recount: Recount?
     /// Whether a record was repaired that the running count may have read already.
     private var mustRecount = false
-    /// What counting has found, until `Forest.finishScan` takes it.
-    var findings: [TreeFinding] = []
     private var uncounted: [PartitionID] = []
     /// The index in `own` and the time of the next scrub.
     private var nextScrub: (place: Int, atNs: UInt64) = (0, 0)
@@ -413,14 +411,15 @@ struct Trees: Sendable {
         return own[next]
     }
 
-    /// Handles a scan result; false if it is not for this recount.
+    /// Handles a scan result, unless it is for other work or for an abandoned recount.
     mutating func finishScan(
-        _ token: UInt64, _ outcome: ScanOutcome, _ context: inout ShardContext
-    ) -> Bool {
-        guard recount?.token == token, let partition = recount?.partition else { return false }
+        _ token: UInt64, _ outcome: ScanOutcome, into findings: inout [TreeFinding],
+        _ context: inout ShardContext
+    ) {
+        guard recount?.token == token, let partition = recount?.partition else { return }
         guard case .chunk(let found, let next) = outcome else {
             recount?.rest(context.now.monotonicNs)
-            return true
+            return
         }
         context.pacer.spend(RangeScans.remainingCost(of: found))
         let records = found.filter(by: share)
@@ -430,7 +429,7 @@ struct Trees: Sendable {
         let isEmpty =
             isOver && records.isEmpty && trees[partition.index].leaves.isEmpty
             && recount?.isEmpty ?? false
-        var hasLost = !isEmpty && count(records, next, of: partition, &context)
+        var hasLost = !isEmpty && count(records, next, of: partition, &findings, &context)
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
         if hasLost {
@@ -439,7 +438,7 @@ struct Trees: Sendable {
                 invalidate(partitioning.positions(of: partition).lowerBound)
             }
         }
-        guard isOver else { return true }
+        guard isOver else { return }
         recount = nil
         if let sinceNs = scrubStartNs {
             lastScrubs[partition] = sinceNs...max(sinceNs, context.now.monotonicNs)
@@ -448,39 +447,32 @@ struct Trees: Sendable {
         if var finer, wasKnown, !mustRecount {
             finer.cutMs = trees[partition.index].cutMs
             trees[partition.index] = finer
-            whole.append(partition)
-            context.batches.noteStore()
-            return true
+        } else if !wasKnown, !mustRecount {
+            uncounted.removeAll { $0 == partition }
+            trees[partition.index].isKnown = true
+            context.counters.treesCounted += 1
+        } else {
+            return mustRecount = false
         }
-        guard !wasKnown, !mustRecount else {
-            mustRecount = false
-            return true
-        }
-        uncounted.removeAll { $0 == partition }
-        trees[partition.index].isKnown = true
         whole.append(partition)
         context.batches.noteStore()
-        context.counters.treesCounted += 1
-        return true
     }
 
     /// Corrects the leaves from the records. Returns whether the tree had counted missing ones.
     private mutating func count(
         _ records: [Record], _ next: [UInt8]?, of partition: PartitionID,
-        _ context: inout ShardContext
+        _ findings: inout [TreeFinding], _ context: inout ShardContext
     ) -> Bool {
         let each = Segments.count(of: partitioning, scale: trees[partition.index].scale)
         var corrections = 0
         var hasLost = false
-        let found = recount?.count(records, next, context.routing) { segment, sum in
+        recount?.count(records, next, context.routing, &findings) { segment, sum in
             let known = trees[partition.index][segment]
             guard known != sum else { return }
             trees[partition.index].set(sum, of: segment, of: each)
             corrections += 1
             hasLost = hasLost || known != .zero
         }
-        for record in found?.damaged ?? [] { findings.append(.corruptRecord(name: record.key)) }
-        if found?.hasDeparted ?? false { findings.append(.departedActors(partition)) }
         if trees[partition.index].isKnown, corrections > 0 {
             context.counters.segmentsCorrected += UInt64(corrections)
             whole.append(partition)

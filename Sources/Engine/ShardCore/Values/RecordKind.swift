@@ -14,6 +14,16 @@ enum RecordKind {
     init(of name: [UInt8]) { self = (try? RecordKey.parseHead(name)).map(Self.head) ?? .unknown }
 }
 
+extension Record {
+    /// Nil for a record that is not an object's head.
+    var objectKey: ObjectKey? {
+        switch RecordKind(of: key) {
+        case .head(let key): key
+        case .unknown: nil
+        }
+    }
+}
+
 /// A half-open range of record keys.
 struct KeyRange: Sendable, Equatable {
     let from: [UInt8]
