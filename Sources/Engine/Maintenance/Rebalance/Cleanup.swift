@@ -46,6 +46,9 @@ struct Cleanup: Sendable {
     /// By partition, as of `epoch`: the keys that this shard keeps, if it keeps only some.
     private var shares: [KeyShare?] = []
     private var epoch: UInt64?
+    /// How many partitions in a row had no surplus keys while this batch was open and empty. No
+    /// tree changes without a write, so after a full cycle there is nothing to find.
+    private var clean: (count: Int, batch: UInt64) = (0, 0)
     /// Looked up, never iterated.
     private var pauses: [PartitionID: Pause] = [:]
     /// How many keys had been deleted at the last request for an fsync, and its batch.
@@ -79,17 +82,22 @@ struct Cleanup: Sendable {
         let partitioning = context.routing.partitioning
         if epoch != context.routing.epoch {
             epoch = context.routing.epoch
+            clean.count = 0
             shares = partitioning.all.map {
                 context.isOfThisShard($0) && context.routing.holds($0)
                     ? context.routing.share(of: $0, with: context.routing.node) : nil
             }
         }
+        if context.batches.hasStores || clean.batch != context.batches.open {
+            clean = (0, context.batches.open)
+        }
         for _ in 0..<min(Self.partitionsPerTick, shares.count) where walk == nil {
             cursor = (cursor + 1) % shares.count
+            guard clean.count < shares.count else { continue }
             let partition = PartitionID(rawValue: UInt16(cursor))
-            guard store.trees.hasKeys(in: partition, outside: shares[cursor]) == true,
-                pauses[partition]?.lasts(context) != true
-            else { continue }
+            let hasSurplus = store.trees.hasKeys(in: partition, outside: shares[cursor]) == true
+            clean.count = hasSurplus ? 0 : clean.count + 1
+            guard hasSurplus, pauses[partition]?.lasts(context) != true else { continue }
             let start = RecordKey.first(at: partitioning.positions(of: partition).lowerBound)
             walk = Walk(
                 partition: partition, from: start, repaired: context.counters.recordsRepaired)

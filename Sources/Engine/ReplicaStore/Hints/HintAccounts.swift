@@ -48,8 +48,8 @@ struct HintAccounts: Sendable {
 
     var isEmpty: Bool { records == 0 }
 
-    /// Ascending.
-    var targets: [NodeNumber] { queues.map(\.target) }
+    /// Ascending. Stored, because every tick reads it.
+    private(set) var targets: [NodeNumber] = []
 
     /// The nodes that have hints in `partition`, ascending.
     func targets(in partition: PartitionID) -> [NodeNumber] {
@@ -138,6 +138,7 @@ struct HintAccounts: Sendable {
         if index == queues.count || queues[index].target != target {
             let accounts = [Account](repeating: Account(), count: partitions)
             queues.insert(Queue(target: target, accounts: accounts), at: index)
+            targets.insert(target, at: index)
         }
         return index
     }
