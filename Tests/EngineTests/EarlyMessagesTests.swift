@@ -14,7 +14,7 @@ import Testing
                 EarlyMessages.Waiting(
                     message: .refused(id: id, .epoch), node: NodeNumber(rawValue: node),
                     link: LinkID(rawValue: 1), header: PeerFrameHeader(epoch: 2, fence: 2),
-                    deadlineNs: EarlyMessages.patienceNs))
+                    deadlineNs: EarlyMessages.timeoutNs))
         }
         let taken = early.take().map(\.node.rawValue)
         #expect(taken == [2, 2, 3])

@@ -113,7 +113,7 @@ import Testing
         var other = object
         _ = other.merge(later)
         other.dropEntries(upTo: Timestamp(wallMs: 20))
-        for (held, theirs, cutMs, left) in [
+        for (held, theirs, watermarkMs, left) in [
             (tombstone, Object(), 20, tombstone), (object, Object(), 9, object),
             (object, Object(), 20, Object()), (both, Object(), 20, later), (both, later, 20, later),
             (object, object, 20, object), (object, other, 20, other),
@@ -128,7 +128,7 @@ import Testing
                     token.number, .values(values), &context)?.outcome
             else { throw Failure.notLoaded }
             let isDone = store.catchUpWithPurge(
-                handle: handle, cutMs: cutMs, Delta(head: theirs), &context)
+                handle: handle, watermarkMs: watermarkMs, Delta(head: theirs), &context)
             #expect(isDone)
             #expect(store.copy(of: handle) == left)
         }

@@ -48,12 +48,12 @@ struct Maintenance: Sendable {
     ) {
         switch BackgroundRequestKind(of: id) {
         case .inquiry: explain.handle(event, &store, &context)
-        case .offer: keyComparisons.handle(event, &store, &context)
-        case .seed: rebalance.handle(event, &store, &context)
+        case .push: keyComparisons.handle(event, &store, &context)
+        case .stream: rebalance.handle(event, &store, &context)
         case .exchange: antiEntropy.handle(event, &store, &context)
         case .purge: tombstoneGC.handle(event, &store, &context)
         case .past: purgeCatchUp.handle(event, &store, &context)
-        case .freshness: verification.handle(event, &store, &context)
+        case .watermark: verification.handle(event, &store, &context)
         case .rescue: corruptionRepair.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.

@@ -5,9 +5,8 @@ public import MartletMembership
 internal import MartletPeerProtocol
 public import MartletPlacement
 
-/// How far a shard's partitions are known to be what the other replicas hold, at one moment: for
-/// admins, the node's upkeep and the simulator. Not to be kept: the shard would copy what it
-/// changes.
+/// A snapshot of a shard's maintenance, for admins, housekeeping and the simulator. Do not keep it:
+/// the shard would copy whatever it changes.
 public struct MaintenanceStatus {
     let maintenance: Maintenance
     let inFlight: any InFlightRequests
@@ -16,14 +15,14 @@ public struct MaintenanceStatus {
 
     private var pairs: ReplicaPairs { maintenance.antiEntropy.pairs }
 
-    /// What is kept for whom.
+    /// The hints that are kept, by target.
     public var hintStatistics: [HintStatistics] {
         store.hints.accounts.targets.map {
             HintStatistics(of: $0, store.hints.accounts, maintenance.hintedHandoff.delivery(to: $0))
         }
     }
 
-    /// What this shard tells whoever leads the members of partitions on their way.
+    /// What this shard reports to the leader about moving partitions.
     public var moveProgress: MoveProgress {
         maintenance.rebalance.progress(pairs, inFlight, store, context)
     }
@@ -36,7 +35,7 @@ public struct MaintenanceStatus {
     /// The same by nodes.
     public var repairStatistics: [RepairStatistics] { RepairStatistics.sum(repairPairs) }
 
-    /// What is left of deleted keys, and who holds it back.
+    /// The tombstones, and who blocks their purge.
     public var purgeStatistics: PurgeStatistics {
         var statistics = PurgeStatistics()
         statistics.tombstones = store.trees.whole.tombstoneCount
@@ -52,7 +51,7 @@ public struct MaintenanceStatus {
         pairs.supportsTrees(node)
     }
 
-    /// Whether the other replicas have given back what `ShardEvent.corruptionFound` has reported
+    /// Whether the other replicas have restored what `ShardEvent.corruptionFound` has reported
     /// since then, by this node's monotonic clock. Never where there are none.
     public func isWhole(_ partition: PartitionID, sinceNs: UInt64) -> Bool {
         LastCopyChecks.isWhole(partition, sinceNs: sinceNs, pairs, store.trees, context.routing)
@@ -113,7 +112,7 @@ public struct MaintenanceStatus {
         }
     }
 
-    /// The partitions of the requests under way, each with the epoch of its replica set.
+    /// The partitions of the requests in flight, each with the epoch of its replica set.
     package var flights: [(partition: PartitionID, epoch: UInt64)] {
         inFlight.replicaSets.flatMap { replicas in
             context.routing.partitioning.partitions(of: replicas.positions).map {

@@ -101,11 +101,11 @@ struct ChangeFilter: Sendable {
 
     // MARK: Writes that arrive during a comparison
 
-    mutating func beginComparison(of partition: PartitionID, cutMs: UInt64) {
+    mutating func beginComparison(of partition: PartitionID, watermarkMs: UInt64) {
         _ = endComparison(of: partition)
         // A split ends all watches.
         guard watches[partition] != nil else { return }
-        watches[partition]?.comparedMs = cutMs
+        watches[partition]?.comparedMs = watermarkMs
         comparingCount += 1
     }
 
@@ -122,9 +122,9 @@ struct ChangeFilter: Sendable {
 
     mutating func noteArrival(of object: Object, at own: Object, in partition: PartitionID) {
         // Another partition is being compared.
-        guard let cutMs = watches[partition]?.comparedMs else { return }
+        guard let watermarkMs = watches[partition]?.comparedMs else { return }
         let isLate = object.containsEvent {
-            $0.stamp.wallMs <= cutMs && !own.context.contains($0.dot)
+            $0.stamp.wallMs <= watermarkMs && !own.context.contains($0.dot)
         }
         if isLate { watches[partition]?.hasLateArrival = true }
     }

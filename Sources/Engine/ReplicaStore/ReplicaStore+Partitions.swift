@@ -48,7 +48,7 @@ extension ReplicaStore {
     }
 
     /// Deletes a key that has moved away, unless it is in use.
-    mutating func shed(handle: CacheHandle, _ context: inout ShardContext) {
+    mutating func cleanUp(handle: CacheHandle, _ context: inout ShardContext) {
         // Cleanup finds the key again if it is in use now.
         guard isIdle(handle), cache[handle].digest != .none,
             !context.routing.replicas(of: cache[handle].key).isStoredHere

@@ -7,12 +7,12 @@ internal import MartletPlacement
 
 /// Purge watermarks.
 extension ReplicaStore {
-    /// Tombstones of the partition are purged up to `cutMs`, in ms since 1970.
+    /// Tombstones of the partition are purged up to `watermarkMs`, in ms since 1970.
     mutating func advanceWatermark(
-        of partition: PartitionID, to cutMs: UInt64, _ context: inout ShardContext
+        of partition: PartitionID, to watermarkMs: UInt64, _ context: inout ShardContext
     ) {
         // The watermark may be that far already.
-        guard trees.whole.advanceWatermark(of: partition, to: cutMs) else { return }
+        guard trees.whole.advanceWatermark(of: partition, to: watermarkMs) else { return }
         context.batches.noteStore()
         passWatermark(of: partition, &context)
     }
@@ -25,21 +25,23 @@ extension ReplicaStore {
     /// Makes future timestamps later than the watermark, even if the clock has gone back: an older
     /// value that is missing somewhere is taken for purged.
     func passWatermark(of partition: PartitionID, _ context: inout ShardContext) {
-        let cutMs = trees.whole.watermarkMs(of: partition)
-        if cutMs > 0 { _ = context.clock.accepts(Timestamp(wallMs: cutMs + 1), context.now) }
+        let watermarkMs = trees.whole.watermarkMs(of: partition)
+        if watermarkMs > 0 {
+            _ = context.clock.accepts(Timestamp(wallMs: watermarkMs + 1), context.now)
+        }
     }
 
     /// Removes values from the delta that are older than the watermark and unknown here: they were
     /// purged.
     mutating func dropPurged(of delta: inout Delta, handle: CacheHandle, _ context: ShardContext) {
         let partition = context.routing.partition(of: cache[handle].key)
-        let cutMs = max(
+        let watermarkMs = max(
             trees.whole.watermarkMs(of: partition),
             context.routing.unverified.watermarkMs(of: partition))
         // If clocks were set back, new writes may look older than the watermark.
-        guard cutMs > 0, cutMs <= context.now.wallMs else { return }
+        guard watermarkMs > 0, watermarkMs <= context.now.wallMs else { return }
         let known = withObject(handle) { $0.context }
-        if delta.head.forgetEntries(untilMs: cutMs, notIn: known) {
+        if delta.head.forgetEntries(untilMs: watermarkMs, notIn: known) {
             delta.headRecord = delta.head.encoded()
         }
     }

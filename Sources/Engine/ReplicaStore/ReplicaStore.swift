@@ -255,7 +255,7 @@ struct ReplicaStore: Sendable {
         guard pruned > 0 else { return }
         context.counters.actorsPruned += UInt64(pruned)
         let left = cache[handle].object.context.epochsMs(of: context.settings.node)
-        if let cut = own.last(where: { !left.contains($0) }) { dots.notePruned(ownEpochMs: cut) }
+        if let ms = own.last(where: { !left.contains($0) }) { dots.notePruned(ownEpochMs: ms) }
     }
 
     // MARK: Impossible timestamps
@@ -452,11 +452,11 @@ struct ReplicaStore: Sendable {
     /// and merges that replica's state. A tombstone stays, since that replica may have missed it.
     /// Returns false if the entry is in use.
     mutating func catchUpWithPurge(
-        handle: CacheHandle, cutMs: UInt64, _ theirs: Delta, _ context: inout ShardContext
+        handle: CacheHandle, watermarkMs: UInt64, _ theirs: Delta, _ context: inout ShardContext
     ) -> Bool {
         guard isIdle(handle) else { return false }
         var rest = cache[handle].object
-        if rest.hasValue, rest.forgetEntries(untilMs: cutMs, notIn: theirs.head.context) {
+        if rest.hasValue, rest.forgetEntries(untilMs: watermarkMs, notIn: theirs.head.context) {
             let ownMs = withObject(handle) { $0.context.newestEpochMs(of: context.settings.node) }
             if rest.eventCount == 0 {
                 purge(handle: handle, &context)

@@ -12,13 +12,13 @@ enum BackgroundRequestKind: UInt32, Sendable {
     /// Tombstone GC.
     case purge = 0xFFFF_FFFC
     /// Asking for a purge watermark.
-    case freshness = 0xFFFF_FFFB
+    case watermark = 0xFFFF_FFFB
     /// Sending keys that the other replica lacks.
-    case offer = 0xFFFF_FFFA
+    case push = 0xFFFF_FFFA
     /// Fetching a key from a replica that has purged more.
     case past = 0xFFFF_FFF9
     /// Streaming a partition.
-    case seed = 0xFFFF_FFF8
+    case stream = 0xFFFF_FFF8
 
     /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

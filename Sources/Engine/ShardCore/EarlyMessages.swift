@@ -17,13 +17,13 @@ struct EarlyMessages: Sendable {
 
         /// The message, with what is left of its sender's timeout.
         func late(nowNs: UInt64) -> PeerMessage {
-            let sinceNs = deadlineNs - EarlyMessages.patienceNs
+            let sinceNs = deadlineNs - EarlyMessages.timeoutNs
             return message.waited(ms: (nowNs - min(sinceNs, nowNs)) / 1_000_000)
         }
     }
 
     /// Many round trips. After that, other nodes can do the work.
-    static let patienceNs: UInt64 = 500_000_000
+    static let timeoutNs: UInt64 = 500_000_000
 
     /// In order of arrival, and so of deadline.
     private var waiting: [Waiting] = []
@@ -56,7 +56,7 @@ struct EarlyMessages: Sendable {
         append(
             Waiting(
                 message: message, node: node, link: link, header: header,
-                deadlineNs: context.now.monotonicNs + Self.patienceNs))
+                deadlineNs: context.now.monotonicNs + Self.timeoutNs))
         return true
     }
 

@@ -14,8 +14,8 @@ public enum Incarnation {
     /// crash loop gets far, but not ten years.
     static let aheadMsMax: UInt64 = 10 * 365 * 86_400_000
 
-    public static func isPlausible(_ life: UInt64, wallMs: UInt64) -> Bool {
-        life <= wallMs + aheadMsMax
+    public static func isPlausible(_ incarnation: UInt64, wallMs: UInt64) -> Bool {
+        incarnation <= wallMs + aheadMsMax
     }
 
     /// A new incarnation, above every earlier one and every actor epoch that the directory records.

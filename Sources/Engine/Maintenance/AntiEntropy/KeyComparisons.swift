@@ -35,7 +35,7 @@ struct KeyComparisons: MaintenanceJob {
     /// In the order of arrival.
     private var reading: [Comparison] = []
     /// Objects on their way to requesters, with the responses that follow them.
-    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse)>(.offer)
+    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse)>(.push)
 
     mutating func serve(
         _ keys: KeyRangeDigests, of partition: PartitionID, _ requester: PeerRequester,

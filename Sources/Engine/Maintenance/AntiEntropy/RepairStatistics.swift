@@ -1,26 +1,26 @@
 public import MartletEssentials
 public import MartletPlacement
 
-/// What keeps two replicas of a partition from being known to hold the same.
+/// Why two replicas of a partition are not known to be equal.
 public enum RepairObstacle: Sendable, CaseIterable {
     /// There is no connection to the other node, or it is judged dead.
     case unreachable
     /// The other node has not said that its release compares trees.
     case knowsNoTrees
-    /// One of the two is to get the partition, and an admin has paused that.
+    /// One of the two is receiving the partition, and an admin has paused the move.
     case paused
-    /// This node's directory was put back, and what was deleted since is not known yet.
+    /// This node's directory was rolled back, and what was deleted since is not known yet.
     case isOfThePast
     /// Hints for the other node wait here, and bring what it has missed.
     case hints
     /// What this node stores is still being counted.
     case uncounted
-    /// The other node has not answered the last question, or could not: it counts, or is busy.
+    /// The other node has not answered the last request, or is counting its trees, or is busy.
     case unanswered
     /// The last exchange has found a difference.
     case differs
-    /// Only the time that it takes: they were not compared since the start, or since the other
-    /// node was away, or background work waits for clients.
+    /// Nothing but time: they have not been compared since the start or since the other node was
+    /// away, or background work is yielding to clients.
     case isDue
 }
 
@@ -44,7 +44,7 @@ public struct RepairPair: Sendable, Equatable {
     public let partition: PartitionID
     public let peer: NodeNumber
     public let isUnderWay: Bool
-    /// Whether both were found to be the same since the start, and since the other was away.
+    /// Whether they were found equal since the start, and since the other was last away.
     public let isVerified: Bool
     /// As of when that was last found, by the monotonic clock; nil for never since the start.
     public let equalNs: UInt64?
@@ -63,9 +63,9 @@ public struct RepairStatistics: Sendable, Equatable {
     public private(set) var partitions = 0
     public private(set) var underWay = 0
     public private(set) var verified = 0
-    /// As of when all of these are known to be the same; nil without any.
+    /// The oldest comparison among the verified partitions; nil without any.
     public private(set) var oldestNs: UInt64?
-    /// Since when one of all partitions was not found to be the same.
+    /// The earliest time since which some partition has not been found equal.
     public private(set) var staleNs = UInt64.max
     public private(set) var work = RepairWork()
     /// Looked up, never iterated.
@@ -107,10 +107,10 @@ public struct RepairStatistics: Sendable, Equatable {
         return sums
     }
 
-    /// The figures of all shards as if they were one's.
+    /// The sum over all shards.
     public static func sum(_ parts: [[RepairStatistics]]) -> [RepairStatistics] {
         var sums: [RepairStatistics] = []
-        for figures in parts.joined() { sums[place(of: figures.peer, in: &sums)].add(figures) }
+        for part in parts.joined() { sums[place(of: part.peer, in: &sums)].add(part) }
         return sums
     }
 

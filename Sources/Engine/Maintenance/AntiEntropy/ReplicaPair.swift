@@ -3,22 +3,20 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 
-/// One partition and one of its other replicas: when both were last found to hold the same, and
-/// what has come of comparing them since.
+/// One partition and one of its other replicas: when they were last found equal, and the results of
+/// comparing them since.
 ///
-/// *The same* is as of the beginning of an exchange: whatever either had by then is at both. While
-/// clients write there is hardly a moment at which all of a partition is equal, but an exchange
-/// sees each part of it equal at some moment.
+/// Equality is as of the start of an exchange: both have whatever either had by then. Under writes
+/// a whole partition is hardly ever equal, but an exchange sees each part equal at some moment.
 struct ReplicaPair: Sendable {
-    /// After so many exchanges in vain the other side is sent what it does not seem to have missed,
-    /// too.
+    /// After this many fruitless exchanges, everything that differs is sent both ways.
     private static let guessesMax = 2
-    /// One exchange in so many.
+    /// The tree is suspected once in this many exchanges.
     private static let suspicionTries = 16
     private static let lagPauseNsMin: UInt64 = 50_000_000
     /// A key that is written to all the time differs whenever it is looked at.
     private static let pauseNsMax: UInt64 = 10_000_000_000
-    /// One that stays behind for longer than so many periods is held back by something.
+    /// A pair that was not found equal for this many periods is reported as late.
     private static let periodsMax: UInt64 = 2
 
     private(set) var partition: PartitionID
@@ -37,13 +35,13 @@ struct ReplicaPair: Sendable {
     var work = RepairWork()
     /// 0 for never since the start.
     private var equalNs: UInt64 = 0
-    /// When the other one was last away, or hints for it were given up.
+    /// When the other one was last away, or hints for it were dropped.
     private var invalidatedNs: UInt64 = 0
     /// 0 where the last exchange found no difference.
     private var differsNs: UInt64 = 0
     /// Exchanges in a row that have found one, and ended.
     private var tries = 0
-    /// Questions in a row that were refused for another topology.
+    /// Consecutive transient refusals: see `noteFailure`.
     private var lags = 0
 
     init(partition: PartitionID, peer: NodeNumber, share: KeyShare? = nil, sinceNs: UInt64) {
@@ -53,7 +51,7 @@ struct ReplicaPair: Sendable {
         self.sinceNs = sinceNs
     }
 
-    /// The pairs of the partition's parts. The first one tells of the work so far.
+    /// The pairs of the partition's parts. The first keeps the statistics.
     func split(_ split: Split) -> [ReplicaPair] {
         split.parts(of: partition).enumerated().map { place, part in
             var pair = self
@@ -70,12 +68,10 @@ struct ReplicaPair: Sendable {
 
     var isVerified: Bool { isVerified(sinceNs: 0) }
 
-    /// Who has missed something is a guess, so that only what was missed travels: a wrong one must
-    /// not stand for ever.
+    /// Only what a replica seems to have missed is sent, and a wrong guess must not last.
     var insists: Bool { tries >= Self.guessesMax }
 
-    /// Whether so many exchanges have not helped that a tree may be wrong, and not the keys: then
-    /// this node's is looked over, now and then.
+    /// Whether so many exchanges have failed that this node's tree may be wrong and needs a scrub.
     var suspectsTree: Bool { tries % Self.suspicionTries == Self.guessesMax + 1 }
 
     mutating func noteEqual(asOf startNs: UInt64) {
@@ -97,7 +93,7 @@ struct ReplicaPair: Sendable {
     /// An exchange has sent what the other one seemed to have missed.
     mutating func noteTry() { tries += 1 }
 
-    /// How long after an exchange in vain the next one may be: longer each time once all was sent.
+    /// The pause after a fruitless exchange. It doubles once everything that differs was sent.
     func pauseNs(from leastNs: UInt64, to periodNs: UInt64) -> UInt64 {
         let doublings = UInt64(min(max(tries - Self.guessesMax, 0), 10))
         return min(leastNs << doublings, Self.pauseNsMax, max(periodNs, leastNs))

@@ -7,18 +7,18 @@ public struct HintStatistics: Sendable, Equatable {
     public var records: Int
     /// Of keys and values.
     public var bytes: Int
-    /// When the oldest was kept, by this node's monotonic clock in ms, which may be before its
-    /// beginning; nil without any.
+    /// When the oldest was stored, in ms of the monotonic clock; nil without any. It may be
+    /// negative after a restart.
     public var oldestMs: Int64?
     public var isDelivering: Bool
-    /// Handed over in the last second.
+    /// Delivered in the last second.
     public var rate: Int
-    /// Handed over since the start.
+    /// Delivered since the start.
     public var delivered: UInt64
-    /// Partitions in which the node misses what was dropped.
+    /// Partitions in which hints for the node were dropped.
     public var dirty: [PartitionID]
 
-    /// How long the oldest waits, in ms.
+    /// The age of the oldest hint.
     public func ageMs(nowNs: UInt64) -> Int64? {
         oldestMs.map { max(0, Int64(nowNs / 1_000_000) - $0) }
     }

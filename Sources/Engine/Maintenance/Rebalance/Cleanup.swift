@@ -131,9 +131,9 @@ struct Cleanup: Sendable {
             walk.hasFound = true
             context.pacer.spend(Pacer.recordCost)
             if let handle = store.peek(key) {
-                store.shed(handle: handle, &context)
+                store.cleanUp(handle: handle, &context)
             } else {
-                _ = KeyLoad.begin(key, task: BackgroundRequestKind.seed.id(0), &store, &context)
+                _ = KeyLoad.begin(key, task: BackgroundRequestKind.stream.id(0), &store, &context)
             }
         }
         defer { advance(&store, &context) }

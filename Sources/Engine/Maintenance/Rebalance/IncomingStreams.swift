@@ -55,7 +55,7 @@ struct IncomingStreams: Sendable {
     /// The next one last.
     private var waiting: [PartitionID] = []
     private var streams: [Stream] = []
-    private var requests = RequestTable<PartitionID>(.seed)
+    private var requests = RequestTable<PartitionID>(.stream)
     /// The batch that stores each finished partition's tree.
     private var done: [PartitionID: UInt64] = [:]
     /// Workers' tasks of streams that were cancelled. What they store has to be deleted again.

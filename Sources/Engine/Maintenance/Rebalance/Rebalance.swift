@@ -160,6 +160,6 @@ struct Rebalance: MaintenanceJob {
 
     /// Cleanup has loaded a key. If that has failed, its next scan finds the key again.
     func finishLoad(_ load: KeyLoad, _ store: inout ReplicaStore, _ context: inout ShardContext) {
-        if case .loaded(let handle) = load.outcome { store.shed(handle: handle, &context) }
+        if case .loaded(let handle) = load.outcome { store.cleanUp(handle: handle, &context) }
     }
 }

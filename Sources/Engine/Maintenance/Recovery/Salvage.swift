@@ -4,8 +4,7 @@ internal import MartletMembership
 internal import MartletObjects
 public import MartletRecords
 
-/// Puts together two records of one key of which nobody knows which is the newer: they come from
-/// tables whose order is lost.
+/// Merges two records of one key from SST files whose order is lost, so that either may be newer.
 public enum Salvage {
     /// - Parameter own: what was found so far.
     /// - Returns: what to store; nil: nothing, or what is there already.
@@ -15,14 +14,14 @@ public enum Salvage {
         switch family {
         case .objects: mergeObjects(own, found)
         case .meta: mergeFacts(key, own, found)
-        // What was delivered since goes once more: that changes nothing. Accounts are counted anew.
+        // Delivering a hint again is harmless, and accounts are recounted.
         case .hints: own ?? found
-        // They are counted anew, too.
+        // Trees are recounted.
         case .trees: nil
         }
     }
 
-    /// What a later one has replaced is in its context.
+    /// The newer object's context includes what it has superseded.
     private static func mergeObjects(_ own: [UInt8]?, _ found: [UInt8]) -> [UInt8]? {
         guard let other = try? Object(decoding: found) else { return nil }
         guard let own, var object = try? Object(decoding: own) else { return found }
@@ -50,7 +49,7 @@ public enum Salvage {
         case _ where key.starts(with: FlushMark.keysStart):
             let stamps = [own, found].map { (try? FlushMark(key: key, value: $0))?.stamp ?? 0 }
             return stamps[0] < stamps[1] ? found : own
-        // Drawn or written once, or said anew by each start.
+        // Written once, or rewritten by each start.
         default: return own
         }
     }

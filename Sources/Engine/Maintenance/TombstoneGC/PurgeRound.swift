@@ -275,7 +275,7 @@ struct PurgeRound: Sendable {
         -> PurgeAction
     {
         comparing = (firstNs, nowNs)
-        changes.beginComparison(of: partition, cutMs: watermarkMs)
+        changes.beginComparison(of: partition, watermarkMs: watermarkMs)
         return .compareTrees
     }
 

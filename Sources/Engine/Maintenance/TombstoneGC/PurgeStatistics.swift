@@ -2,23 +2,23 @@ public import MartletEssentials
 
 /// Why a partition keeps its tombstones.
 public enum PurgeObstacle: Sendable, CaseIterable {
-    /// Nobody knows what the member holds, or keeps for others.
+    /// The member is unreachable, so its records and hints are unknown.
     case unreachable
     /// The member has not answered, or was busy.
     case unanswered
-    /// The replica was not found to hold the same since.
+    /// The replica has not been found equal during the round.
     case differs
     /// The member keeps hints of the partition.
     case keepsHints
     /// The replica does not hold the tombstones as this node does.
     case holdsOthers
-    /// The member's directory is old or damaged, and has not been compared yet.
+    /// The member's directory is old or corrupt, and has not been compared yet.
     case unverified
     /// The member's clock is off, or its timestamps are ahead, as after a flush.
     case clock
 }
 
-/// What a shard holds of deleted and expired keys, and who keeps it from being deleted.
+/// A shard's tombstones, and the nodes that block their purge.
 public struct PurgeStatistics: Sendable {
     public struct Held: Sendable {
         public let node: NodeNumber
@@ -43,7 +43,7 @@ public struct PurgeStatistics: Sendable {
         heldBack[index].partitions += partitions
     }
 
-    /// The figures of all shards as if they were one's.
+    /// The sum over all shards.
     public static func sum(_ parts: [PurgeStatistics]) -> PurgeStatistics {
         var sum = PurgeStatistics()
         for part in parts {

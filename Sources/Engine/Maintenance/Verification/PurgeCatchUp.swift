@@ -123,7 +123,7 @@ struct PurgeCatchUp: MaintenanceJob {
             store.dropPurged(of: &theirs, handle: handle, context)
         }
         let isDecided = store.catchUpWithPurge(
-            handle: handle, cutMs: fetch.source.watermarkMs, theirs, &context)
+            handle: handle, watermarkMs: fetch.source.watermarkMs, theirs, &context)
         end(fetch, isDecided: isDecided, &context)
     }
 

@@ -136,7 +136,7 @@ extension Verification {
         let partitioning = context.routing.partitioning
         let message = MaintenanceRequest.watermark(ownMs: trees.whole.watermarkMs(of: partition))
             .message(
-                id: BackgroundRequestKind.freshness.id(
+                id: BackgroundRequestKind.watermark.id(
                     UInt32(partitioning.name(of: partition).rawValue)),
                 position: partitioning.positions(of: partition).lowerBound.rawValue)
         // A move needs the watermark as of its fence. Otherwise a replica whose topology lags can
@@ -202,7 +202,7 @@ extension Verification {
                     outbox.post(.partitionsUnverified([partition]), &context)
                     UnverifiedRecords.set(partition, isUnverified: true, &context)
                 }
-                context.routing.unverified.noteCut(ms, of: partition)
+                context.routing.unverified.noteWatermark(ms, of: partition)
                 checks[partition]?.sources.append(WatermarkSource(peer: node, watermarkMs: ms))
             }
         }

@@ -58,7 +58,7 @@ struct Trees: Sendable {
     /// How long a partition is not suspected again. Looked up and never iterated.
     private var backoffs: [PartitionID: (untilNs: UInt64, restNs: UInt64)] = [:]
     /// Partitions with corrupt blocks that have not been scrubbed yet.
-    private var damaged: [PartitionID] = []
+    private var corrupt: [PartitionID] = []
     /// When the running recount began, if it is for one of those.
     private var scrubStartNs: UInt64?
     /// The span of each partition's last such scrub. Looked up and never iterated.
@@ -109,7 +109,7 @@ struct Trees: Sendable {
         if let partition = recount?.partition, scrubStartNs != nil { scrub(partition) }
         (recount, mustRecount, checkpoint) = (nil, false, nil)
         (own, whole, moved) = (split.parts(of: own), split.parts(of: whole), split.parts(of: moved))
-        (uncounted, damaged) = (split.parts(of: uncounted), split.parts(of: damaged))
+        (uncounted, corrupt) = (split.parts(of: uncounted), split.parts(of: corrupt))
         suspected = split.parts(of: suspected)
         sealed = Set(split.parts(of: Array(sealed)))
         (backoffs, lastScrubs) = (split.copyToParts(backoffs), split.copyToParts(lastScrubs))
@@ -199,9 +199,9 @@ struct Trees: Sendable {
     func watermarkMs(of partition: PartitionID) -> UInt64 { trees[partition.index].cutMs }
 
     /// Returns whether the watermark has advanced.
-    mutating func advanceWatermark(of partition: PartitionID, to cutMs: UInt64) -> Bool {
-        guard cutMs > trees[partition.index].cutMs else { return false }
-        trees[partition.index].cutMs = cutMs
+    mutating func advanceWatermark(of partition: PartitionID, to watermarkMs: UInt64) -> Bool {
+        guard watermarkMs > trees[partition.index].cutMs else { return false }
+        trees[partition.index].cutMs = watermarkMs
         moved.append(partition)
         return true
     }
@@ -242,10 +242,10 @@ struct Trees: Sendable {
 
     /// Schedules an immediate scrub of a partition with corrupt blocks.
     mutating func scrub(_ partition: PartitionID) {
-        if !damaged.contains(partition) { damaged.append(partition) }
+        if !corrupt.contains(partition) { corrupt.append(partition) }
     }
 
-    var isScrubbing: Bool { !damaged.isEmpty || scrubStartNs != nil }
+    var isScrubbing: Bool { !corrupt.isEmpty || scrubStartNs != nil }
 
     /// When the last scrub began and ended; nil if there was none, or the tree is unknown again.
     func scrubbedNs(_ partition: PartitionID) -> ClosedRange<UInt64>? {
@@ -352,7 +352,7 @@ struct Trees: Sendable {
             scrubStartNs = nil
             if let next = uncounted.first {
                 recount = makeRecount(of: next)
-            } else if let next = damaged.popLast() {
+            } else if let next = corrupt.popLast() {
                 recount = makeRecount(of: next)
                 scrubStartNs = context.now.monotonicNs
             } else if let (next, scale) = nextToRefine(context) {

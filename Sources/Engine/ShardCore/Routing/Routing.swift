@@ -147,8 +147,8 @@ struct Routing: Sendable {
             return holders(of: $0).contains(node) && !next.contains(node)
         }
         for partition in given { isChanged[partition.index] = true }
-        let seeded = transfers.filter { $0.stage == .seeding && $0.newcomer == node }
-        let taken = Set((topology.transfers + seeded).map(\.partition)).sorted().filter {
+        let streamed = transfers.filter { $0.stage == .seeding && $0.newcomer == node }
+        let taken = Set((topology.transfers + streamed).map(\.partition)).sorted().filter {
             !holds($0) && topology.holders(of: $0).contains(node)
         }
         let partial = topology.transfers.filter {

@@ -35,7 +35,7 @@ struct UnverifiedPartitions: Sendable {
         /// replica is enough.
         var source: NodeNumber?
         /// The highest purge watermark that a verified replica has reported.
-        var cutMs: UInt64 = 0
+        var watermarkMs: UInt64 = 0
     }
 
     private var states: [PartitionID: State] = [:]
@@ -78,13 +78,13 @@ struct UnverifiedPartitions: Sendable {
     /// The partition has other replicas or other keys now: earlier comparisons prove nothing.
     mutating func forgetComparisons(of partition: PartitionID) { states[partition]?.compared = [] }
 
-    mutating func noteCut(_ cutMs: UInt64, of partition: PartitionID) {
-        guard let known = states[partition]?.cutMs else { return }
-        states[partition]?.cutMs = max(known, cutMs)
+    mutating func noteWatermark(_ watermarkMs: UInt64, of partition: PartitionID) {
+        guard let known = states[partition]?.watermarkMs else { return }
+        states[partition]?.watermarkMs = max(known, watermarkMs)
     }
 
     /// The purge watermark that the partition is catching up with; 0 for none.
-    func watermarkMs(of partition: PartitionID) -> UInt64 { states[partition]?.cutMs ?? 0 }
+    func watermarkMs(of partition: PartitionID) -> UInt64 { states[partition]?.watermarkMs ?? 0 }
 
     /// Those of the other replicas that the partition has yet to be compared with.
     func awaited(_ partition: PartitionID, among others: [NodeNumber]) -> [NodeNumber] {
