@@ -93,6 +93,7 @@ import Testing
         #expect(trees[partition] == nil)
         let chunks = 50
         var scans = 0
+        var findings: [TreeFinding] = []
         while trees[partition] == nil, scans < 10 * chunks {
             let scan = try #require(nextScan(&trees, &context))
             scans += 1
@@ -100,9 +101,9 @@ import Testing
             let next = RecordKey.first(at: Position(rawValue: first.rawValue + UInt64(place)))
             #expect(!next.lexicographicallyPrecedes(scan.from) || place == 0)
             if scans < chunks { trees.invalidate(first) }
-            #expect(
-                trees.finishScan(scan.token, .chunk([], next: place == 0 ? nil : next), &context))
+            trees.finishScan(
+                scan.token, .chunk([], next: place == 0 ? nil : next), into: &findings, &context)
         }
-        #expect(scans == 2 * chunks)
+        #expect(scans == 2 * chunks && findings.isEmpty)
     }
 }

@@ -68,8 +68,6 @@ struct LoadQueue: Sendable {
 
     func isAwaited(_ load: UInt64) -> Bool { loads[load] != nil }
 
-    func waiters(for key: ObjectKey) -> [LoadWaiter] { numbers[key].map(waiters(of:)) ?? [] }
-
     func waiters(of load: UInt64) -> [LoadWaiter] { loads[load]?.waiters ?? [] }
 
     /// Ends a load; nil if all its waiters were cancelled.

@@ -114,7 +114,6 @@ struct Forest: Sendable {
     mutating func set(_ tree: SumTree, of partition: PartitionID) {
         each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }
     }
-
 }
 
 extension [Record] {
