@@ -14,10 +14,11 @@ import Testing
                 EarlyMessages.Waiting(
                     message: .refused(id: id, .epoch), node: NodeNumber(rawValue: node),
                     link: LinkID(rawValue: 1), header: PeerFrameHeader(epoch: 2, fence: 2),
-                    deadlineNs: EarlyMessages.patienceNs))
+                    deadlineNs: EarlyMessages.timeoutNs))
         }
         let taken = early.take().map(\.node.rawValue)
         #expect(taken == [2, 2, 3])
-        #expect(early.count == 0)
+        let left = early.take()
+        #expect(left.isEmpty)
     }
 }

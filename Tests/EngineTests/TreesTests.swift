@@ -60,13 +60,16 @@ import Testing
             trees.note(positions[index], names[index], from: .none, to: marks[index])
         }
         let first = try #require(nextScan(&trees, &context))
-        #expect(
-            trees.finishScan(first.token, .chunk(Array(records[..<2]), next: names[2]), &context))
+        var findings: [TreeFinding] = []
+        trees.finishScan(
+            first.token, .chunk(Array(records[..<2]), next: names[2]), into: &findings, &context)
         let changed = KeyMark(value: 77, isTombstone: false)
         trees.note(positions[1], names[1], from: marks[1], to: changed)
         let second = try #require(nextScan(&trees, &context))
         trees.note(positions[3], names[3], from: marks[3], to: changed)
-        #expect(trees.finishScan(second.token, .chunk(Array(records[2...]), next: nil), &context))
+        trees.finishScan(
+            second.token, .chunk(Array(records[2...]), next: nil), into: &findings, &context)
+        #expect(findings.isEmpty)
         let tree = try #require(trees[partition])
         #expect(tree.scale == 1)
         #expect(
@@ -90,6 +93,7 @@ import Testing
         #expect(trees[partition] == nil)
         let chunks = 50
         var scans = 0
+        var findings: [TreeFinding] = []
         while trees[partition] == nil, scans < 10 * chunks {
             let scan = try #require(nextScan(&trees, &context))
             scans += 1
@@ -97,9 +101,9 @@ import Testing
             let next = RecordKey.first(at: Position(rawValue: first.rawValue + UInt64(place)))
             #expect(!next.lexicographicallyPrecedes(scan.from) || place == 0)
             if scans < chunks { trees.invalidate(first) }
-            #expect(
-                trees.finishScan(scan.token, .chunk([], next: place == 0 ? nil : next), &context))
+            trees.finishScan(
+                scan.token, .chunk([], next: place == 0 ? nil : next), into: &findings, &context)
         }
-        #expect(scans == 2 * chunks)
+        #expect(scans == 2 * chunks && findings.isEmpty)
     }
 }

@@ -21,6 +21,8 @@ struct HintAccounts: Sendable {
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
 
+        mutating func removeHints() { (records, bytes, oldestMs) = (0, 0, 0) }
+
         /// Adds the account of a partition that was split into `parts`.
         mutating func add(_ other: Account, parts: Int) {
             oldestMs = records > 0 ? min(oldestMs, other.oldestMs) : other.oldestMs
@@ -46,17 +48,13 @@ struct HintAccounts: Sendable {
 
     var isEmpty: Bool { records == 0 }
 
-    /// Ascending.
-    var targets: [NodeNumber] { queues.map(\.target) }
+    /// Ascending. Stored, because every tick reads it.
+    private(set) var targets: [NodeNumber] = []
 
     /// The nodes that have hints in `partition`, ascending.
     func targets(in partition: PartitionID) -> [NodeNumber] {
         guard records > 0 else { return [] }
-        var found: [NodeNumber] = []
-        for queue in queues where queue.accounts[partition.index].records > 0 {
-            found.append(queue.target)
-        }
-        return found
+        return queues.compactMap { $0.accounts[partition.index].records > 0 ? $0.target : nil }
     }
 
     func records(of target: NodeNumber) -> Int { queue(of: target)?.records ?? 0 }
@@ -118,24 +116,16 @@ struct HintAccounts: Sendable {
     }
 
     /// The sums over one target's partitions.
-    func summary(of target: NodeNumber) -> (records: Int, bytes: Int, oldestMs: Int64?, dirty: Int)
-    {
-        guard let queue = queue(of: target) else { return (0, 0, nil, 0) }
-        var oldestMs = Int64.max
-        var dirty = 0
-        for account in queue.accounts {
-            if account.records > 0 { oldestMs = min(oldestMs, account.oldestMs) }
-            if account.dirtySinceMs > 0 { dirty += 1 }
-        }
-        return (queue.records, queue.bytes, oldestMs == .max ? nil : oldestMs, dirty)
+    func summary(of target: NodeNumber) -> (records: Int, bytes: Int, oldestMs: Int64?) {
+        guard let queue = queue(of: target) else { return (0, 0, nil) }
+        let oldestMs = queue.accounts.lazy.filter { $0.records > 0 }.map(\.oldestMs).min()
+        return (queue.records, queue.bytes, oldestMs)
     }
 
-    /// The partitions in which hints for `target` were dropped, and since when.
-    func dirty(of target: NodeNumber) -> [(partition: PartitionID, sinceMs: UInt64)] {
-        guard let queue = queue(of: target) else { return [] }
-        return queue.accounts.enumerated().compactMap { index, account in
-            account.dirtySinceMs > 0
-                ? (PartitionID(rawValue: UInt16(index)), account.dirtySinceMs) : nil
+    /// The partitions in which hints for `target` were dropped.
+    func dirty(of target: NodeNumber) -> [PartitionID] {
+        (queue(of: target)?.accounts ?? []).enumerated().compactMap { index, account in
+            account.dirtySinceMs > 0 ? PartitionID(rawValue: UInt16(index)) : nil
         }
     }
 
@@ -148,6 +138,7 @@ struct HintAccounts: Sendable {
         if index == queues.count || queues[index].target != target {
             let accounts = [Account](repeating: Account(), count: partitions)
             queues.insert(Queue(target: target, accounts: accounts), at: index)
+            targets.insert(target, at: index)
         }
         return index
     }
