@@ -6,16 +6,18 @@ struct Outbox<Notice: Sendable>: Sendable {
     private var queue = FIFO<(sequence: UInt64, notice: Notice)>()
 
     /// The place of the oldest notice among those of all outboxes; .max if there is none.
-    var nextSequence: UInt64 { queue.first?.sequence ?? .max }
+    private(set) var nextSequence = UInt64.max
 
     mutating func post(_ notice: Notice, _ context: inout ShardContext) {
         context.notices.posted += 1
         context.notices.pending += 1
         queue.append((context.notices.posted, notice))
+        nextSequence = min(nextSequence, context.notices.posted)
     }
 
     mutating func take(_ context: inout ShardContext) -> Notice? {
         guard let first = queue.popFirst() else { return nil }
+        nextSequence = queue.first?.sequence ?? .max
         context.notices.pending -= 1
         invariant(context.notices.pending >= 0, "more notices were taken than posted")
         return first.notice
