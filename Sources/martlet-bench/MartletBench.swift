@@ -22,7 +22,7 @@ internal import MartletPlatform
         let status = DriverStatus()
         let signals = try InterruptHandler { status.requestStop() }
         defer { signals.stop() }
-        var run = try Run(
+        var run = try BenchmarkRun(
             options, status: status, progress: Progress(isWanted: !options.isQuiet))
         let report = try run.perform()
         CommandLineTool.write(options.wantsJSON ? report.json.text + "\n" : report.text)

@@ -13,7 +13,7 @@ extension ClusterScenarios.CollectionScenarios {
             ["HSET", "hash", element, "1"], ["SADD", "set", element],
             ["ZADD", "zset", "1", element], ["RPUSH", "list", element], ["PFADD", "hll", element],
         ])
-        #expect(!replies.contains(where: \.isError), "\(replies)")
+        #expect(!replies.contains { $0.isError }, "\(replies)")
     }
 
     /// - Parameter r: the read quorum.

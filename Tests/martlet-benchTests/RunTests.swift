@@ -13,7 +13,7 @@ import Testing
     ) throws -> Report {
         let addresses = servers.flatMap { ["--server", $0.address.description] }
         let options = try Options(addresses + ["--connections", "4"] + arguments)
-        var run = try Run(options, status: status, progress: Progress(isWanted: false))
+        var run = try BenchmarkRun(options, status: status, progress: Progress(isWanted: false))
         return try withExtendedLifetime(servers) { try run.perform() }
     }
 

@@ -135,7 +135,7 @@ final class CollectionChecker: Checker {
     }
 
     private func checkCounter(_ key: ObjectKey, _ value: Value?, _ scene: Scene) {
-        var increments = Increments()
+        var increments = CounterLedger()
         for operation in scene.history.operations(on: key) {
             guard let place = ["HINCRBY": 3, "ZINCRBY": 2][operation.name] else { continue }
             increments.note(operation, amountAt: place, scene)

@@ -14,7 +14,7 @@ final class CounterChecker: Checker {
     }
 
     private func check(_ key: ObjectKey, _ scene: Scene) {
-        var increments = Increments()
+        var increments = CounterLedger()
         for operation in scene.history.operations(on: key) where operation.name == "INCRBY" {
             increments.note(operation, amountAt: 2, scene)
         }

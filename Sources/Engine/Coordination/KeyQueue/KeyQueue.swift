@@ -1,14 +1,14 @@
 internal import MartletRecords
 
-typealias QueueID = PoolID<KeyQueue>
-typealias LaneID = PoolID<Lane>
-typealias EntryID = PoolID<QueueEntry>
+typealias QueueID = SlabID<KeyQueue>
+typealias LaneID = SlabID<KeyLane>
+typealias EntryID = SlabID<QueueEntry>
 
 /// The commands on one key that have not run yet. It is the only place where a command waits, and
 /// the only thing that keeps commands in order.
 ///
 /// **The passing rule.** A command never passes one of its own connection, and never waits for one
-/// of another connection. So the queue has a FIFO `Lane` for each connection, and only the head of
+/// of another connection. So the queue has a FIFO `KeyLane` for each connection, and only the head of
 /// a lane runs. Lanes that need the same load, read or overwrite share it, and resume in order.
 ///
 /// A command leaves the queue when it is evaluated, so pipelined writes do not wait for each
@@ -28,12 +28,12 @@ struct KeyQueue: Sendable {
 
     var key: ObjectKey
     var state = State.idle
-    var waiting = PoolList<Lane>()
+    var waiting = SlabList<KeyLane>()
     var laneCount = 0
 }
 
 /// The commands of one connection in a `KeyQueue`, in order of arrival.
-struct Lane: Sendable {
+struct KeyLane: Sendable {
     /// What the head waits for.
     enum Wait: Equatable, Sendable {
         /// The lane is running.
@@ -56,7 +56,7 @@ struct Lane: Sendable {
 
     let queue: QueueID
     let source: RequestSource
-    var commands = PoolList<QueueEntry>()
+    var commands = SlabList<QueueEntry>()
     var wait = Wait.nothing
     /// Commands up to this sequence number are *cleared*: they have passed the epoch gate, held
     /// writes and their slot's transaction. Waiting in a `Line` revokes that.

@@ -14,13 +14,13 @@ struct KeyQueues: Sendable {
     /// them turn out to need another read.
     static let servedMax = 4096
 
-    private var queues = Pool<KeyQueue>()
-    private var lanes = Pool<Lane>()
-    private var entries = Pool<QueueEntry>()
-    private var queueIndex = PoolIndex<KeyQueue>()
-    private var laneIndex = PoolIndex<Lane>()
+    private var queues = Slab<KeyQueue>()
+    private var lanes = Slab<KeyLane>()
+    private var entries = Slab<QueueEntry>()
+    private var queueIndex = SlabIndex<KeyQueue>()
+    private var laneIndex = SlabIndex<KeyLane>()
     /// Without empty ones. Looked up and never iterated.
-    private var lines: [Line: PoolList<Lane>] = [:]
+    private var lines: [Line: SlabList<KeyLane>] = [:]
     /// No timer is earlier.
     private var firstTimerNs = UInt64.max
     /// Left in freed elements, so that they retain nothing.
@@ -43,7 +43,7 @@ struct KeyQueues: Sendable {
     // MARK: Finding
 
     subscript(id: QueueID) -> KeyQueue { @inline(__always) get { queues[id] } }
-    subscript(id: LaneID) -> Lane { @inline(__always) get { lanes[id] } }
+    subscript(id: LaneID) -> KeyLane { @inline(__always) get { lanes[id] } }
     subscript(id: EntryID) -> QueueEntry { @inline(__always) get { entries[id] } }
 
     subscript(batchOf id: LaneID) -> ForwardedBatch {
@@ -81,7 +81,7 @@ struct KeyQueues: Sendable {
         }
     }
 
-    /// All lanes, in the order in which their heads arrived. Scans the pool.
+    /// All lanes, in the order in which their heads arrived. Scans the slab.
     var allLanes: [LaneID] {
         lanes.allIDs.filter { lanes[$0].commands.count > 0 }
             .map { (id: $0, sequence: entries[head(of: $0)].command.sequence) }
@@ -93,7 +93,7 @@ struct KeyQueues: Sendable {
 
     func commands(in lane: LaneID) -> [EntryID] { entries.ids(in: lanes[lane].commands) }
 
-    /// Cleared commands that may write. Scans the pool.
+    /// Cleared commands that may write. Scans the slab.
     var clearedWritesCount: Int {
         entries.allIDs.count {
             entries[$0].command.request.operation.kind != .read && isCleared($0)
@@ -121,7 +121,7 @@ struct KeyQueues: Sendable {
     mutating func openLane(for request: Request) -> LaneID {
         let queue = queue(of: request.key) ?? openQueue(request.key)
         let source = request.origin.source
-        let lane = lanes.insert(Lane(queue: queue, source: source))
+        let lane = lanes.insert(KeyLane(queue: queue, source: source))
         laneIndex.insert(lane, hash: Self.hash(queue, source))
         queues[queue].laneCount += 1
         return lane
@@ -196,20 +196,20 @@ struct KeyQueues: Sendable {
     }
 
     /// Moves a lane to the end of those that wait for the same.
-    mutating func park(_ lane: LaneID, _ wait: Lane.Wait) {
+    mutating func park(_ lane: LaneID, _ wait: KeyLane.Wait) {
         let queue = lanes[lane].queue
         switch exchange(&lanes[lane].wait, with: wait) {
         case .nothing, .forwardedBatch: break
         case .key, .read: lanes.unlink(lane, from: &queues[queue].waiting)
         case .line(let line):
-            lanes.unlink(lane, from: &lines[line, default: PoolList()])
+            lanes.unlink(lane, from: &lines[line, default: SlabList()])
             if lines[line]?.count == 0 { lines[line] = nil }
         }
         switch wait {
         case .nothing, .forwardedBatch: break
         case .key, .read: lanes.link(lane, into: &queues[queue].waiting)
         case .line(let line):
-            lanes.link(lane, into: &lines[line, default: PoolList()])
+            lanes.link(lane, into: &lines[line, default: SlabList()])
             lanes[lane].clearedThrough = 0
         }
     }
@@ -299,7 +299,7 @@ struct KeyQueues: Sendable {
     /// of arrival.
     ///
     /// Nearly all commands leave long before their timeout, so setting a timer only lowers a
-    /// minimum. The pool is scanned when that is reached, at most once per tick.
+    /// minimum. The slab is scanned when that is reached, at most once per tick.
     mutating func takeDueTimers(nowNs: UInt64) -> [(id: EntryID, sequence: UInt64)] {
         let tickNs = nowNs - nowNs % (ShardContext.tickMs * 1_000_000)
         guard firstTimerNs < tickNs else { return [] }

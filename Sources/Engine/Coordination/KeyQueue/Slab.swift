@@ -1,21 +1,21 @@
-/// Names an element of a `Pool` until it is freed.
-struct PoolID<Element>: Equatable, Sendable {
+/// Names an element of a `Slab` until it is freed.
+struct SlabID<Element>: Equatable, Sendable {
     fileprivate let raw: Int32
 
     var index: Int { Int(raw) }
 }
 
-/// A doubly linked list of the elements of one `Pool`, which holds the links.
-struct PoolList<Element>: Sendable {
-    fileprivate(set) var first: PoolID<Element>?
-    fileprivate(set) var last: PoolID<Element>?
+/// A doubly linked list of the elements of one `Slab`, which holds the links.
+struct SlabList<Element>: Sendable {
+    fileprivate(set) var first: SlabID<Element>?
+    fileprivate(set) var last: SlabID<Element>?
     fileprivate(set) var count = 0
 }
 
-/// Reusable storage for list elements. Every operation is O(1), and none allocates once the pool
+/// Reusable storage for list elements. Every operation is O(1), and none allocates once the slab
 /// has reached its working size. An element is in at most one list.
-struct Pool<Element: Sendable>: Sendable {
-    typealias ID = PoolID<Element>
+struct Slab<Element: Sendable>: Sendable {
+    typealias ID = SlabID<Element>
 
     private var elements: [Element] = []
     private var links: [(previous: ID?, next: ID?)] = []
@@ -48,12 +48,12 @@ struct Pool<Element: Sendable>: Sendable {
     @inline(__always)
     func next(after id: ID) -> ID? { links[id.index].next }
 
-    func ids(in list: PoolList<Element>) -> [ID] {
+    func ids(in list: SlabList<Element>) -> [ID] {
         list.first.map { Array(sequence(first: $0, next: next(after:))) } ?? []
     }
 
     @inline(__always)
-    mutating func link(_ id: ID, into list: inout PoolList<Element>, atFront: Bool = false) {
+    mutating func link(_ id: ID, into list: inout SlabList<Element>, atFront: Bool = false) {
         let (previous, next): (ID?, ID?) = atFront ? (nil, list.first) : (list.last, nil)
         links[id.index] = (previous, next)
         if let previous { links[previous.index].next = id } else { list.first = id }
@@ -62,7 +62,7 @@ struct Pool<Element: Sendable>: Sendable {
     }
 
     @inline(__always)
-    mutating func unlink(_ id: ID, from list: inout PoolList<Element>) {
+    mutating func unlink(_ id: ID, from list: inout SlabList<Element>) {
         let (previous, next) = links[id.index]
         if let previous { links[previous.index].next = next } else { list.first = next }
         if let next { links[next.index].previous = previous } else { list.last = previous }
@@ -70,10 +70,10 @@ struct Pool<Element: Sendable>: Sendable {
     }
 }
 
-/// Finds the elements of a `Pool` by a hash that the caller already has. A `Dictionary` would hash
+/// Finds the elements of a `Slab` by a hash that the caller already has. A `Dictionary` would hash
 /// it again, at several times the cost of this lookup.
-struct PoolIndex<Element>: Sendable {
-    typealias ID = PoolID<Element>
+struct SlabIndex<Element>: Sendable {
+    typealias ID = SlabID<Element>
 
     private var buckets = [ID?](repeating: nil, count: 256)
     /// By element: its hash, and the next element in its bucket.

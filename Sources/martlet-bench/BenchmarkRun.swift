@@ -4,7 +4,7 @@ internal import MartletPlatform
 
 /// A whole run: connects, loads, warms up, measures. Belongs to the main thread, which looks at the
 /// drivers now and then; these are on loops of their own.
-struct Run {
+struct BenchmarkRun {
     /// How often it looks: what a run is longer than its end.
     private static let pollUs: UInt32 = 2000
     private static let progressNs: UInt64 = 1_000_000_000

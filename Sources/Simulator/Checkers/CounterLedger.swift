@@ -1,5 +1,5 @@
 /// The positive increments of one counter, and the values that they allow it to have.
-struct Increments: CustomStringConvertible {
+struct CounterLedger: CustomStringConvertible {
     /// With more unknown increments than this, any sum within their range passes.
     private static let unknownMax = 16
 
