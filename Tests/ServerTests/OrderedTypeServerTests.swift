@@ -20,7 +20,8 @@ extension ProcessTests {
                     var commands = OrderedTypeCommands(family, random: SeededRandom(seed: version))
                     for (index, words) in commands.script(count: 80).enumerated() {
                         let reply = try ours[index % nodeCount].run(words)
-                        try #require(reply == theirs.run(words), "RESP\(version): \(words)")
+                        let expected = try theirs.run(words)
+                        try #require(reply == expected, "RESP\(version): \(words)")
                     }
                 }
             }
