@@ -19,7 +19,7 @@ public enum EngineOperation: Sendable, Equatable {
 extension KeyOperation {
     init(
         engine operation: EngineOperation, _ kind: Operation.Kind, payloadSize: Int = 0,
-        workload: Workload? = nil, traits: Traits = []
+        workload: WorkEstimate? = nil, traits: Traits = []
     ) {
         self.init(kind, payloadSize: payloadSize, workload: workload, traits: traits) { _ in
             invariant(false, "the engine evaluates this operation itself")

@@ -26,7 +26,7 @@ struct KeyOperation: Sendable {
 
     let kind: Operation.Kind
     let payloadSize: Int
-    let workload: Workload
+    let workload: WorkEstimate
     let traits: Traits
     let evaluate: Evaluator
     var engineOperation: EngineOperation?
@@ -38,10 +38,10 @@ struct KeyOperation: Sendable {
     ///   - workload: by default a read processes the whole value, a blind write stores its payload,
     ///     and any other write stores both.
     init(
-        _ kind: Operation.Kind, payloadSize: Int = 0, workload: Workload? = nil,
+        _ kind: Operation.Kind, payloadSize: Int = 0, workload: WorkEstimate? = nil,
         traits: Traits = [], evaluate: @escaping Evaluator
     ) {
-        let usual: Workload =
+        let usual: WorkEstimate =
             switch kind {
             case .read: .readsValue
             case .blindWrite: .stores(payloadSize)
@@ -57,30 +57,32 @@ struct KeyOperation: Sendable {
 
 /// An estimate of the bytes that an operation processes, as a function of the value's size. The
 /// engine uses it to spread heavy commands over several passes of the loop.
-struct Workload: Sendable {
+struct WorkEstimate: Sendable {
     var fixed = 0
     var perValueByte = 0
     /// The value's size is clamped to this range first.
     var sizes = 0...Int.max
 
     /// Negligible, whatever the value's size.
-    static let constant = Workload()
-    static let readsValue = Workload(perValueByte: 1)
+    static let constant = WorkEstimate()
+    static let readsValue = WorkEstimate(perValueByte: 1)
 
-    static func stores(_ size: Int) -> Workload { Workload(fixed: Operation.storingCost * size) }
+    static func stores(_ size: Int) -> WorkEstimate {
+        WorkEstimate(fixed: Operation.storingCost * size)
+    }
 
     /// Stores a `DUMP` payload, of which one byte can expand to many.
-    static func restores(_ size: Int) -> Workload { Workload(fixed: 128 * size) }
+    static func restores(_ size: Int) -> WorkEstimate { WorkEstimate(fixed: 128 * size) }
 
-    static func rewritesValue(adding size: Int) -> Workload {
-        Workload(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
+    static func rewritesValue(adding size: Int) -> WorkEstimate {
+        WorkEstimate(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
     }
 
     /// Rewrites a value that grows to hold `count` bytes at `offset`. A write beyond the largest
     /// possible value fails without growing it.
-    static func writes(_ count: Int, at offset: Int64) -> Workload {
+    static func writes(_ count: Int, at offset: Int64) -> WorkEstimate {
         let end = offset < Int64(EvaluationInput.valueSizeMaxOfRedis) ? Int(offset) + count : 0
-        return Workload(perValueByte: Operation.storingCost, sizes: end...Int.max)
+        return WorkEstimate(perValueByte: Operation.storingCost, sizes: end...Int.max)
     }
 
     func bytes(onValueOf size: Int) -> Int {

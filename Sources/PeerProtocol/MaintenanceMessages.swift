@@ -10,6 +10,7 @@ public enum MaintenanceRequest: Sendable, Equatable {
     case stream(from: [UInt8])
 }
 
+/// A response that the codec can send as a peer message.
 public protocol MaintenanceResponse: Sendable {
     func message(id: UInt64) -> PeerMessage
 }
@@ -43,6 +44,7 @@ public struct KeyRangeDigests: Sendable, Equatable {
     }
 }
 
+/// What a replica has found in an `AntiEntropyRequest`.
 public enum AntiEntropyResponse: MaintenanceResponse, Equatable {
     /// The indices of the roots or sums that differ.
     case differing([UInt16])
@@ -66,6 +68,7 @@ public enum PurgeRequest: Sendable, Equatable {
     case delete([PeerTombstone], watermarkMs: UInt64)
 }
 
+/// The result of a `PurgeRequest`.
 public enum PurgeResponse: MaintenanceResponse, Equatable {
     /// - Parameter ms: nil from a release that reports none.
     case latestTimestamp(ms: UInt64?)
@@ -75,6 +78,7 @@ public enum PurgeResponse: MaintenanceResponse, Equatable {
     case rejected([UInt16])
 }
 
+/// How the receiver's purge watermark compares with the sender's.
 public enum WatermarkResponse: MaintenanceResponse, Equatable {
     case later(ms: UInt64)
     case notLater
@@ -107,6 +111,7 @@ public struct FetchRequest: Sendable, Equatable {
     }
 }
 
+/// A replica's record of the key of a `FetchRequest`.
 public enum FetchResponse: Sendable, Equatable {
     case record([UInt8])
     case absent

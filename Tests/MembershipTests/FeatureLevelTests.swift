@@ -23,7 +23,7 @@ import Testing
         let after = try finalized(before)
         #expect(bytes(before.encode)[0] <= 9)
         #expect(bytes(after.encode)[0] == 10)
-        #expect(bytes(after.encode).suffix(4) == [1, 1, 1, 2])
+        #expect(bytes(after.encode).suffix(4) == [1, 1, 1, FeatureLevel.highest.rawValue])
         var reader = ByteReader(bytes(after.encode))
         #expect(try Topology(from: &reader) == after)
         #expect(after.fences == before.fences)

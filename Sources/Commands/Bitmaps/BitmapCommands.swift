@@ -227,7 +227,7 @@ enum BitmapCommands {
     }
 
     private static func operation(_ steps: [BitFieldStep]) -> KeyOperation {
-        let writes = steps.filter { !$0.isRead }.map { Workload.writes(9, at: $0.offset >> 3) }
+        let writes = steps.filter { !$0.isRead }.map { WorkEstimate.writes(9, at: $0.offset >> 3) }
         var workload = writes.max { $0.sizes.lowerBound < $1.sizes.lowerBound } ?? .constant
         // Fields are read and written bit by bit.
         workload.fixed = 64 * steps.count

@@ -31,8 +31,8 @@ struct RandomPicks: Sendable {
     }
 
     /// The reply's size is bounded by the count, and not only by the collection's size.
-    var workload: Workload {
-        Workload(fixed: 64 * min(max(-count, 0), Self.repeatedCountMax), perValueByte: 1)
+    var workload: WorkEstimate {
+        WorkEstimate(fixed: 64 * min(max(-count, 0), Self.repeatedCountMax), perValueByte: 1)
     }
 
     /// One index in `0..<size`; nil if `size` is 0.

@@ -139,7 +139,8 @@ enum GeoCommands {
 
     private static func search(_ arguments: ArgumentList, _ form: GeoSearch.Form) -> KeyOperation {
         // Computing a member's distance costs several times as much as reading it.
-        KeyOperation(.read, workload: Workload(perValueByte: 8)) { input throws(CommandFailure) in
+        KeyOperation(.read, workload: WorkEstimate(perValueByte: 8)) {
+            input throws(CommandFailure) in
             Outcome(try GeoSearch(arguments, form, in: input.sortedSet()).reply())
         }
     }

@@ -45,7 +45,8 @@ enum HyperLogLogCommands {
     ]
 
     /// All registers are decoded, however short the string is.
-    private static let workload = Workload(fixed: Operation.storingCost * HyperLogLog.registerCount)
+    private static let workload = WorkEstimate(
+        fixed: Operation.storingCost * HyperLogLog.registerCount)
 
     private static func add(_ arguments: ArgumentList) -> KeyOperation {
         let elements = arguments.arguments(from: 2)

@@ -58,7 +58,7 @@ enum DumpCommands {
     }
 
     private static func serialize(_: ArgumentList) -> KeyOperation {
-        KeyOperation(.read, workload: Workload(perValueByte: Operation.storingCost)) {
+        KeyOperation(.read, workload: WorkEstimate(perValueByte: Operation.storingCost)) {
             input in
             Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
         }

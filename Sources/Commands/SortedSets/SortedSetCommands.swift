@@ -112,7 +112,7 @@ enum SortedSetCommands {
         -> KeyOperation
     {
         let members = arguments.arguments(from: 2)
-        return KeyOperation(.read, workload: Workload(fixed: 128 * members.count)) {
+        return KeyOperation(.read, workload: WorkEstimate(fixed: 128 * members.count)) {
             input throws(CommandFailure) in
             let set = try input.sortedSet() ?? .empty
             return Outcome(.array(members.map { reply(set.score(of: $0)) }))

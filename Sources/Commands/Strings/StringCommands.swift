@@ -231,7 +231,7 @@ enum StringCommands {
 
     private static func getSet(_ arguments: ArgumentList) -> KeyOperation {
         let value = arguments.argument(2)
-        let workload = Workload(fixed: Operation.storingCost * value.count, perValueByte: 1)
+        let workload = WorkEstimate(fixed: Operation.storingCost * value.count, perValueByte: 1)
         return KeyOperation(.readModifyWrite, payloadSize: value.count, workload: workload) {
             input throws(CommandFailure) in
             try input.checkSize(value.count)

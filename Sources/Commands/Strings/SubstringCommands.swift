@@ -87,7 +87,7 @@ enum SubstringCommands {
     private static func getRange(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let start = try arguments.requiredInteger(2)
         let end = try arguments.requiredInteger(3)
-        var workload = Workload.readsValue
+        var workload = WorkEstimate.readsValue
         if 0 <= start, start <= end { workload.sizes = 0...Int(end - start) }
         return KeyOperation(.read, workload: workload) { input throws(CommandFailure) in
             Outcome(.bulk(slice(try input.string()?.bytes ?? [], start, end)))

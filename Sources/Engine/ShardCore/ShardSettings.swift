@@ -1,5 +1,6 @@
 public import MartletEssentials
 
+/// The identity, limits and settings of one shard.
 public struct ShardSettings: Sendable {
     /// Bytes of the records of writes in flight at once; past it clients get `-OVERLOADED`.
     static let writeBytesMax = 256 << 20

@@ -8,8 +8,8 @@ typealias EntryID = SlabID<QueueEntry>
 /// the only thing that keeps commands in order.
 ///
 /// **The passing rule.** A command never passes one of its own connection, and never waits for one
-/// of another connection. So the queue has a FIFO `KeyLane` for each connection, and only the head of
-/// a lane runs. Lanes that need the same load, read or overwrite share it, and resume in order.
+/// of another connection. So the queue has a FIFO `KeyLane` for each connection, and only the head
+/// of a lane runs. Lanes that need the same load, read or overwrite share it, and resume in order.
 ///
 /// A command leaves the queue when it is evaluated, so pipelined writes do not wait for each
 /// other's acknowledgements. A key on which nothing waits has no queue.

@@ -46,7 +46,7 @@ struct TombstoneGC: MaintenanceJob {
     private var cursor = 0
     // These are looked up, never iterated.
     /// Rounds that rest, or wait for a retry.
-    private var waiting: [PartitionID: PurgeRound] = [:]
+    private var resting: [PartitionID: PurgeRound] = [:]
     private var blockers: [PartitionID: PurgeBlocker] = [:]
     /// Since when partitions have had tombstones that no round has covered.
     private var waitingSinceNs: [PartitionID: UInt64] = [:]
@@ -69,7 +69,7 @@ struct TombstoneGC: MaintenanceJob {
 
     /// Rounds start again at the next tick.
     mutating func split(_ split: Split, _ store: inout ReplicaStore, _: inout ShardContext) {
-        (running, waiting, led, blockers) = ([], [:], [], [:])
+        (running, resting, led, blockers) = ([], [:], [], [:])
         requests.cancel { _ in true }
         store.changes.endAll()
         waitingSinceNs = split.copyToParts(waitingSinceNs)
@@ -91,18 +91,18 @@ struct TombstoneGC: MaintenanceJob {
     /// replicas, so that a long rebalance does not stop every purge.
     private mutating func reschedule(_ changes: inout ChangeFilter, _ context: inout ShardContext) {
         epoch = context.routing.epoch
-        for round in exchange(&running, with: []) { waiting[round.partition] = round }
+        for round in exchange(&running, with: []) { resting[round.partition] = round }
         requests.cancel { _ in true }
         for (partition, _) in led {
-            guard var round = waiting.removeValue(forKey: partition) else { continue }
+            guard var round = resting.removeValue(forKey: partition) else { continue }
             if leads(partition, context), round.follow(context.routing.replicas(of: partition)) {
                 round.suspend(untilNs: 0, &changes)
-                waiting[partition] = round
+                resting[partition] = round
             } else {
                 changes.end(partition)
             }
         }
-        invariant(waiting.count <= led.count, "a round belongs to a partition that is not led")
+        invariant(resting.count <= led.count, "a round belongs to a partition that is not led")
         blockers = [:]
         // Spread over the least time that a round takes.
         let stepNs = context.settings.purgeRestNs / UInt64(context.routing.partitioning.count)
@@ -163,16 +163,15 @@ struct TombstoneGC: MaintenanceJob {
         _ place: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> PurgeRound? {
         let (partition, nowNs) = (led[place].partition, context.now.monotonicNs)
-        // By index: a round is large, and most are not due.
-        if let index = waiting.index(forKey: partition) {
-            guard waiting.values[index].isDue(context) else { return nil }
-            guard let node = waiting.values[index].memberAhead(context) else {
+        if let round = resting[partition] {
+            guard round.isDue(context) else { return nil }
+            guard let node = round.memberAhead(context) else {
                 if blockers[partition]?.reason == .clock { blockers[partition] = nil }
-                return waiting.remove(at: index).value
+                return resting.removeValue(forKey: partition)
             }
             blockers[partition] = PurgeBlocker(node: node, reason: .clock)
-            guard waiting.values[index].isOutdated(context) else { return nil }
-            waiting.remove(at: index)
+            guard round.isOutdated(context) else { return nil }
+            resting[partition] = nil
             store.changes.end(partition)
         }
         // `purge-rest` may have been lowered.
@@ -232,7 +231,7 @@ struct TombstoneGC: MaintenanceJob {
         } else if running[index].stage == .waiting {
             // Every member has responded.
             if blockers[partition]?.reason == .unreachable { blockers[partition] = nil }
-            waiting[partition] = running.remove(at: index)
+            resting[partition] = running.remove(at: index)
         } else if running[index].stage == .deleting {
             blockers[partition] = running[index].dissenter.map {
                 PurgeBlocker(node: $0, reason: .holdsOthers)
@@ -256,7 +255,7 @@ struct TombstoneGC: MaintenanceJob {
         }
         var round = round
         round.suspend(untilNs: retryNs, &changes)
-        waiting[round.partition] = round
+        resting[round.partition] = round
     }
 
     private mutating func schedule(_ partition: PartitionID, atNs: UInt64) {

@@ -13,6 +13,7 @@ public enum BulkWork: Sendable {
     case load(Loading)
 }
 
+/// What a worker reports of its `BulkWork`.
 public enum BulkResult: Sendable {
     /// - Parameters:
     ///   - records: nil where they cannot be read.
