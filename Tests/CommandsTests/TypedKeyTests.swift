@@ -41,7 +41,7 @@ import Testing
         store.run(line: "SADD k a")
         let rejected = [
             "GET k", "GETSET k 1", "GETDEL k", "GETEX k", "SET k 1 GET", "APPEND k a", "STRLEN k",
-            "INCR k", "INCRBYFLOAT k x", "SETRANGE k 0 a", "GETRANGE k 0 1", "SETBIT k 0 1",
+            "INCR k", "INCRBYFLOAT k 1", "SETRANGE k 0 a", "GETRANGE k 0 1", "SETBIT k 0 1",
             "GETBIT k 0", "BITCOUNT k", "BITPOS k 1", "BITFIELD k GET u1 0", "BITOP NOT d k",
         ]
         for line in rejected { #expect(store.run(line: line) == Self.wrongType, "\(line)") }

@@ -33,8 +33,8 @@ import Testing
                 || ["dcall", "ringwatch", "consistency", "wait"].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
                 || ["dexport", "dimport"].contains(spec.name)
-                // Redis' own debugging aids.
-                || ["pfdebug", "pfselftest"].contains(spec.name)
+                // Redis' own debugging aids, and what its MIGRATE sends in cluster mode.
+                || ["pfdebug", "pfselftest", "restore-asking"].contains(spec.name)
             let name = Self.equivalents[spec.name] ?? spec.name
             #expect(isLeftOut || names.contains(name), "there is no \(spec.name)")
         }

@@ -49,8 +49,9 @@ extension ProcessTests {
         @Test func `a client that reads is not idle, however long it takes`() throws {
             let server = try TestServer.martlet("--timeout", "1", "--wal-sync", "1000")
             let slow = try server.client()
-            try slow.run("SET", "large", String(repeating: "v", count: 15 << 20))
-            try slow.send(TestClient.encode(["GET", "large"]))
+            // One small write: a client that takes a second between two commands is idle.
+            let fill = TestClient.encode(["SETRANGE", "large", "\(15 << 20)", "v"])
+            try slow.send(fill + TestClient.encode(["GET", "large"]))
             // Less at a time than the system keeps for it, so that the node goes on writing.
             let bytes = try slow.receive(atLeast: 15 << 20, pieceMax: 128 << 10, pauseMs: 30)
             #expect(bytes > 15 << 20)

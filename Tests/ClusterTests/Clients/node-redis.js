@@ -35,7 +35,8 @@ async function checkPlain(ports) {
     equal(await a.expire('m:1', 100), true, 'expire');
     equal(await b.del(['m:1', 'm:2', 'absent']), 2, 'del');
     await raises(a.incr('key'), 'not an integer');
-    await raises(a.lPush('list', '1'), 'unknown command');
+    equal(await a.lPush('list', '1'), 1, 'lpush');
+    await raises(a.sendCommand(['NO.SUCH']), 'unknown command');
     const bytes = Buffer.from(Array.from({ length: 256 }, (_, index) => index));
     equal(await a.set('bytes', bytes), 'OK', 'set of bytes');
     equal(await b.get(commandOptions({ returnBuffers: true }), 'bytes'), bytes, 'get of bytes');

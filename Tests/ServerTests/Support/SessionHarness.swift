@@ -117,7 +117,7 @@ final class SessionHarness: ClientHost {
         by: MemberDescription(
             id: UniqueID(high: 0, low: 1), addresses: SessionServices.ownAddresses, zone: "z",
             weight: 100),
-        clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64)
+        clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64, featureLevel: .highest)
     let clockDefect: String? = nil
     var now: Now { loop.now }
     var keyReader: KeyReader { fatalError("the harness has no keys to scan") }
