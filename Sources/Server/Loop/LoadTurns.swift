@@ -69,7 +69,7 @@ struct LoadTurns {
     ///
     /// - Parameter isAwaited: whoever has asked for a record may have given up.
     mutating func popJob(_ isAwaited: (ReadToken) -> Bool) -> [Load]? {
-        guard jobs < Self.jobsMax else { return nil }
+        guard canBegin || jobs < Self.jobsMax && !postponed.isEmpty else { return nil }
         isPostponedNext.toggle()
         var job = isPostponedNext ? popPostponed(isAwaited) : []
         if job.isEmpty { job = popSmall(isAwaited) }
