@@ -57,5 +57,9 @@ enum RegressionSeeds {
         19, 23, 46, 47, 54, 57, 68, 75, 76, 91, 93, 1039, 1129, 1172, 5021, 5037, 5120,
         // The driver delivered a join response to the older build that had replaced the sender.
         760_000_153, 760_000_582, 760_001_143,
+        // The driver let a joining node announce the lowest feature level in runs with collections.
+        1007, 1074,
+        // A checker demanded monotonic reads of a write that had failed during a move.
+        1107,
     ]
 }
