@@ -69,10 +69,20 @@ enum Mistake: Sendable {
         static let oneNode = Needs(rawValue: 1 << 20)
         /// Clients of collections.
         static let collections = Needs(rawValue: 1 << 21)
+        /// A small cluster, busy clients on few keys, and hardly any faults but the triggers. Such
+        /// runs are short, and give the checkers few excuses.
+        static let focus = Needs(rawValue: 1 << 22)
+        /// More nodes than replicas, so that commands are forwarded and fallback nodes keep hints.
+        static let spareNodes = Needs(rawValue: 1 << 23)
+        /// Quorums in which only primaries count.
+        static let primaryQuorums = Needs(rawValue: 1 << 24)
+        /// A cache so small that most commands read the disk.
+        static let smallCache = Needs(rawValue: 1 << 25)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
             if contains(.fallbacks) { return 0 }
+            if contains(.primaryQuorums) { return 2 }
             return contains(.quorums) ? 4 : nil
         }
     }
@@ -80,38 +90,42 @@ enum Mistake: Sendable {
     var needs: Needs {
         guard let bug = ofShards else { return [] }
         return switch bug {
-        case .checksBeforeSync: [.quorums, .durability]
+        case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability
-        case .takesCutForForgotten: .fullContexts
-        case .finerTreesMissStores: .finerTrees
-        case .dropsRefusedHints, .dropsChangedHints, .handsOverBeforeStoring, .hintsBeforeStoring,
-            .skipsReadRepair:
-            .noTrees
-        case .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
-            .purgeReusesActors, .treesOutlivePurge, .retiresLiveActors,
-            .watermarkFollowsClock:
-            .purges
-        case .stopsAskingForCuts, .takesUnreadableForKept,
-            .expiresUnseenIncrements:
-            [.purges, .quorums]
+        case .takesCutForForgotten: [.focus, .fullContexts]
+        case .finerTreesMissStores: [.focus, .finerTrees]
+        case .dropsRefusedHints, .dropsChangedHints, .hintsBeforeStoring, .skipsReadRepair: .noTrees
+        case .handsOverBeforeStoring, .keepsNothingAtDeadline: [.focus, .noTrees]
+        case .mergesThePast, .treesOutlivePurge, .retiresLiveActors, .watermarkFollowsClock: .purges
+        case .purgesAtOnce, .purgesByMajority, .purgeReusesActors: [.focus, .purges]
+        case .purgesBeforeHints: [.focus, .spareNodes, .purges]
+        case .expiresUnseenIncrements: [.purges, .quorums]
+        case .stopsAskingForCuts, .takesUnreadableForKept: [.focus, .purges, .quorums]
         case .trustsBeingAlone, .trustsOldPlacement: [.purges, .oneNode]
-        case .standInGoesOn: .fallbacks
+        case .standInGoesOn, .standInReusesActors: [.focus, .fallbacks]
+        case .takesTwice: [.focus, .spareNodes]
+        case .ignoresPr: [.focus, .spareNodes, .primaryQuorums, .noTrees]
+        case .takesCorruptForAbsent, .healsFromOne: [.focus, .quorums, .smallCache, .noTrees]
+        case .trustsTreesOfDamage: [.focus, .smallCache]
+        case .continuesLife, .servesUnconfirmed, .ignoresSeenStamps: .focus
         case .mergeDropsConcurrentAdds: [.collections, .quorums]
         case .removalBeatsUnseenAdd: [.collections, .fallbacks]
         case .purgesLiveCollections: [.collections, .purges]
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
         case .seedsWithoutTree: .seeds
-        case .purgesWhileSeeding: [.seeds, .purges]
+        case .purgesWhileSeeding: [.focus, .seeds, .purges]
+        case .countsStandInsForAll, .dropsWhileRead: [.focus, .spareNodes, .quorums]
         case .shedsNothing, .sharesMissStores: .tiers
         case .lowersQuorumsEarly: [.quorums, .tiers, .tightQuorums]
         case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
-        case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:
-            [.quorums, .contests]
-        case .coversWhatCameAfter, .ignoresUncovered, .repairsAfterAnswer, .getAsksNobody,
-            .deleteAsksNobody, .conditionAsksNobody, .changeAsksNobody, .deadlineAsksNobody,
-            .healsFromOne, .ignoresSeenStamps, .countsStandInsForAll:
+        case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay,
+            .coversWhatCameAfter:
+            [.focus, .quorums, .contests]
+        case .ignoresUncovered, .deadlineAsksNobody: [.focus, .quorums, .noTrees]
+        case .repairsAfterAnswer, .getAsksNobody, .deleteAsksNobody, .conditionAsksNobody,
+            .changeAsksNobody:
             .quorums
         default: []
         }
@@ -120,20 +134,34 @@ enum Mistake: Sendable {
     /// What goes wrong more often where a mistake is looked for that shows only then.
     var triggers: [Fault] {
         switch ofShards {
-        case .healsFromOne, .healsUnderOldActor, .countsOverStores, .trustsTreesOfDamage,
-            .stopsAtDamage:
+        case .healsUnderOldActor, .countsOverStores, .trustsTreesOfDamage, .stopsAtDamage:
             [.corruption]
-        case .ignoresSeenStamps: [.clockSkew]
-        case .mergesThePast, .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts,
-            .takesUnreadableForKept:
+        case .healsFromOne, .takesCorruptForAbsent: [.corruption, .loss, .cut]
+        case .ignoresSeenStamps: [.clockSkew, .clockJump, .crash]
+        case .mergesThePast, .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts:
             [.diskPutBack]
-        case .purgesBeforeHints, .purgesByMajority: [.isolation]
-        case .repliesBeforeSync, .checksBeforeSync: [.blackoutAfterRead]
+        case .takesUnreadableForKept: [.diskPutBack, .corruption]
+        case .continuesLife: [.diskPutBack, .stop]
+        case .purgesBeforeHints, .purgesByMajority: [.isolation, .oneWayCut]
+        case .purgesAtOnce: [.stragglers, .delay]
+        case .repliesBeforeSync: [.blackoutAfterRead]
+        case .checksBeforeSync: [.blackoutAfterRead, .slowDisk]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
-        case .skipsDrain: [.loss]
+        case .standInReusesActors: [.isolation, .split, .crash]
+        case .takesTwice: [.duplication]
+        case .takesCutForForgotten: [.crash, .stop]
+        case .handsOverBeforeStoring: [.isolation, .crashInPass, .powerLossInPass]
+        case .servesUnconfirmed: [.flushAtReturn]
+        case .ignoresPr: [.cut, .split]
+        case .skipsDrain, .keepsNothingAtDeadline: [.loss]
+        case .ignoresUncovered, .deadlineAsksNobody: [.loss, .cut]
         case .purgesWhileSeeding: [.longAbsence]
         case .countsStandInsForAll: [.cut]
+        case .dropsWhileRead, .coversSuccessors, .coversAtOnce, .actsInContests,
+            .coversWhatCameAfter, .purgeReusesActors:
+            [.delay]
+        case .finerTreesMissStores: [.slowDisk]
         default: []
         }
     }
@@ -142,6 +170,9 @@ enum Mistake: Sendable {
 extension Cluster.Options {
     /// Gives the cluster what the mistake needs.
     mutating func provide(_ needs: Mistake.Needs) {
+        if needs.contains(.focus) { (nodes, n, shards, partitions) = (3, 3, 1, 64) }
+        if needs.contains(.spareNodes) { nodes = max(n + 2, nodes) }
+        if needs.contains(.smallCache) { cacheBytesMax = 800 }
         if needs.contains(.quorums) {
             nodes = max(3, nodes)
             n = max(3, n)

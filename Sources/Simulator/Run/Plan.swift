@@ -126,6 +126,7 @@ struct Plan {
         suit(RunKind(of: seed), &random)
         // An injected bug shows sooner in a run that has only what its kind and its needs ask for.
         if case .none = mistake { drawMix(seed) }
+        if mistake.needs.contains(.focus) { focus(on: mistake.triggers, &random) }
         if mistake.needs.contains(.contests) { keepToContests() }
         if movesPartitions { drawMoves(seed, mistake.needs) }
     }
@@ -155,6 +156,13 @@ struct Plan {
             pipelines = PipelinePlan(
                 &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
         }
+    }
+
+    /// See `Mistake.Needs.focus`.
+    private mutating func focus(on triggers: [Fault], _ random: inout SeededRandom) {
+        faults = triggers + triggers + faults.shuffled(using: &random).prefix(1)
+        faultOneIn = min(faultOneIn, 15)
+        (sessions, keysPerKind, hasSecondPart) = (8, min(keysPerKind, 2), false)
     }
 
     /// Nobody else does anything, and all that matters is how many contests there are.

@@ -94,9 +94,15 @@ public struct PlantedBug: Sendable {
             .loadsChangeOrder:
             [.pipelines]
         case .flushKeepsMemory, .repliesBeforeSync, .checksBeforeSync, .treesOutliveFlush,
-            .watermarkFollowsClock:
+            .watermarkFollowsClock, .servesUnconfirmed:
             [.flushes]
-        case .standInGoesOn, .standInReusesActors, .expiresUnseenIncrements: [.data]
+        case .standInGoesOn, .standInReusesActors, .expiresUnseenIncrements, .takesTwice,
+            .takesCorruptForAbsent, .continuesLife, .ignoresPr, .deadlineAsksNobody,
+            .handsOverBeforeStoring, .keepsNothingAtDeadline, .ignoresSeenStamps, .healsFromOne,
+            .takesCutForForgotten, .finerTreesMissStores, .trustsTreesOfDamage, .stopsAskingForCuts,
+            .takesUnreadableForKept, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
+            .purgeReusesActors:
+            [.data]
         case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections: [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
