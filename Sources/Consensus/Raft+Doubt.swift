@@ -78,6 +78,16 @@ extension Raft {
         for other in others { doubt?.note(candidate: other) }
     }
 
+    /// Whether this node is in doubt, has no log that names anybody to ask, and has not been
+    /// contacted by a leader or a candidate for two election timeouts.
+    public func hasNobodyToAsk(now: Now) -> Bool {
+        guard let doubt, let sinceNs = doubt.sinceNs, electorate.voters.isEmpty else {
+            return false
+        }
+        return leader == nil && doubt.candidates.isEmpty
+            && now.monotonicNs >= sinceNs + 2 * timing.electionNsMax
+    }
+
     // MARK: The node in doubt
 
     /// Asks again from time to time: voters come and go.

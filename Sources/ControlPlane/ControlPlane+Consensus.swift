@@ -4,7 +4,7 @@ internal import MartletHashing
 public import MartletMembership
 
 // The log of the members, and what it is about: the state machine is the topology, an entry a step
-// to the next one. Up to version 0.1 entries were whole topologies, and are still read.
+// to the next one. An entry may also be a whole topology.
 
 extension RaftStored {
     /// The log of nodes that all begin with this topology, as if it had been its steps so far.
@@ -102,8 +102,7 @@ extension ControlPlane {
             case .follow(let term):
                 effects.append(.observed(.followed(term: term)))
                 decide(.deposed(reason: obstacle(now: now)), now: now, into: &effects)
-                authority = nil
-                pending = nil
+                (authority, pending, deferredTerm) = (nil, nil, nil)
             case .decline(let reason):
                 if case .proposed = event {
                     decide(.declined(reason: reason.text), now: now, into: &effects)
@@ -119,12 +118,14 @@ extension ControlPlane {
     }
 
     /// Decides whose answers a node in doubt waits for: not those of members that have left.
-    mutating func excuseDeparted() {
+    mutating func chooseWitnesses(now: Now) {
         guard !raft.isSure, let topology = member.topology else { return }
         // A salvage keeps only the log's snapshot, which may be from before the others joined.
         if raft.electorate.voters == [raft.node], raft.last.index < topology.epoch {
             raft.consult(topology.activeMembers.map(\.number))
         }
+        // The only voter has lost its log. A learner has it, but waits until it is asked.
+        if raft.hasNobodyToAsk(now: now) { raft.consult(topology.activeMembers.map(\.number)) }
         raft.excuse {
             switch topology.standing(of: $0) {
             case .removed, .lost: true
@@ -196,12 +197,19 @@ extension ControlPlane {
         agreed = topology
         tell(.received(topology), now: now, into: &effects)
         decide(.committed(topology), now: now, into: &effects)
+        if let term = deferredTerm.take() { startDeciding(term, now: now, into: &effects) }
     }
 
     private mutating func startDeciding(
         _ term: UInt64, now: Now, into effects: inout [Effect]
     ) {
         guard let agreed else { return }
+        // A new leader has applied every entry that any log still has. So a newer topology was
+        // committed by entries that a salvage has lost, and the log has to continue from there.
+        if let served = member.topology, served.epoch > agreed.epoch {
+            deferredTerm = term
+            return agree(.proposed(served.encoded, nil), now: now, into: &effects)
+        }
         authority = TopologyAuthority(topology: agreed, node: raft.node, term: term)
         authority?.driftMsMax = driftMsMax
         authority?.settleNs = settleNs

@@ -191,7 +191,7 @@ extension ControlPlane {
                 electorate: Electorate(voters: [raft.node], learners: learners),
                 state: topology.encoded))
         agreed = topology
-        authority = nil
+        (authority, deferredTerm) = (nil, nil)
         persist(write, into: &effects)
         tell(.received(topology), now: now, into: &effects)
         effects.append(.accepted(recovery.id))

@@ -33,7 +33,7 @@ extension ControlPlane {
             return !isStranger
         }
         decide(.deposed(reason: "this node's data directory is outdated"), now: now, into: &effects)
-        (authority, pending, agreed) = (nil, nil, nil)
+        (authority, pending, agreed, deferredTerm) = (nil, nil, nil, nil)
         effects.append(.persist(raft.discardLog()))
         effects.append(.rollBack)
         return true

@@ -106,6 +106,8 @@ public struct ControlPlane: Sendable {
     var agreed: Topology?
     /// Here while this node leads.
     var authority: TopologyAuthority?
+    /// The term that this node leads, while its log catches up with the topology that it serves.
+    var deferredTerm: UInt64?
     /// How far ahead stamps may be, in ms: a flush's, too.
     public var driftMsMax: UInt64 = 60_000 {
         didSet { authority?.driftMsMax = driftMsMax }
@@ -228,7 +230,7 @@ public struct ControlPlane: Sendable {
             tell(.inspected(preparation, isEmpty: isEmpty), now: now, into: &effects)
         case .ticked:
             tell(.ticked, now: now, into: &effects)
-            excuseDeparted()
+            chooseWitnesses(now: now)
             agree(.ticked, now: now, into: &effects)
             noteAbsent(now: now)
             decide(.ticked, now: now, into: &effects)

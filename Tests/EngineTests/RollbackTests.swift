@@ -17,12 +17,15 @@ import Testing
 @Suite struct RollbackTests {
     private static let keys = (0..<24).map { "k\($0)" }
 
-    private func makeCluster(nodes: Int) throws -> Cluster {
+    private func makeCluster(nodes: Int, _ adjust: (inout Cluster.Options) -> Void = { _ in })
+        throws -> Cluster
+    {
         var options = Cluster.Options()
         options.nodes = nodes
         options.comparesTrees = true
         options.confirmsEpoch = true
         options.purgeRestMs = 500
+        adjust(&options)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         return cluster
@@ -253,6 +256,43 @@ import Testing
         for node in 2...3 { cluster.start(node) }
         try wait(cluster) {
             cluster.governance.status(of: 1).map { $0.isSure && $0.voters.count == 3 } ?? false
+        }
+    }
+
+    @Test func `the topology can change again after every log has lost its entries`() throws {
+        let cluster = try makeCluster(nodes: 1)
+        var salvaged = cluster[1].disk.facts.consensus
+        try growToThree(cluster)
+        for node in 1...3 { cluster.stop(node) }
+        salvaged.doubt()
+        for node in 1...3 {
+            cluster[node].disk.facts.consensus = node == 1 ? salvaged : .empty
+        }
+        for node in 1...3 { cluster.start(node) }
+        cluster.wait(ms: 15_000)
+        cluster.governance.propose(.replicate(n: 2), at: 1)
+        try wait(cluster) { cluster.members.allSatisfy { $0.disk.facts.topology?.n == 2 } }
+    }
+
+    @Test func `the only voter is restored while its first other member is joining`() throws {
+        let cluster = try makeCluster(nodes: 1) { $0.control.settleNs = nil }
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let backup = backUp(1, cluster)
+        cluster.addNode()
+        cluster.governance.join(2, at: 1)
+        try wait(cluster) { cluster.governance.status(of: 2)?.voters == [cluster[1].number] }
+        cluster.wait(ms: 2000)
+        cluster.agreement.isSuspended = true
+        cluster.stop(1)
+        cluster.putBack(1, to: backup)
+        cluster.start(1)
+        cluster.wait(ms: 500)
+        // A server fetches it when the other node connects.
+        let current = try #require(cluster[2].disk.facts.topology)
+        cluster.governance.control(.received(.topology(current), from: cluster[2].number), at: 1)
+        try wait(cluster) {
+            cluster[1].disk.facts.topology?.members.count == 2
+                && cluster.governance.status(of: 1)?.isLeader == true
         }
     }
 
