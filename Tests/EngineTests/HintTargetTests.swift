@@ -72,17 +72,21 @@ import Testing
     }
 
     /// While it is one of the replicas yet, whoever is to follow it waits for them.
-    @Test func `hints for a replica that is lost for good go to another`() throws {
+    @Test(arguments: [0, 40_000])
+    func `hints for a replica that is lost for good go to another at once`(awayMs: UInt64) throws {
         var replica = try Replica()
         replica.receive(
             .hint(
                 id: 5, target: Self.target, key: key, wantsDurability: false, record: makeRecord()))
         replica.commit()
+        replica.wait(ms: awayMs)
         let id = try #require(replica.topology.members.first { $0.number == Self.target }).id
         try replica.adopt(.forget([id]), clusterIsEmpty: false)
         #expect(replica.topology.members.count == 3)
-        replica.openLinks()
+        replica.apply(.linkOpened(NodeNumber(rawValue: 2)))
         replica.wait(ms: 20)
+        replica.commit()
+        try #require(!replica.hintScans.isEmpty)
         replica.scanHints()
         #expect(replica.handoffs.first?.to == NodeNumber(rawValue: 2))
     }

@@ -21,7 +21,7 @@ extension DataPlane {
             maintenance.split(split, &store, &context)
         }
         let former = context.routing
-        let change = context.routing.adopt(topology)
+        let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if !change.isEmpty {
             interrupt(change)

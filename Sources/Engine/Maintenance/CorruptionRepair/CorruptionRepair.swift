@@ -100,6 +100,10 @@ struct CorruptionRepair: MaintenanceJob {
         _ notice: Notice, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch notice {
+        // The partition has moved away since the record was read.
+        case .restore(let key) where !context.routing.holds(key),
+            .settleStamps(let key) where !context.routing.holds(key):
+            break
         case .restore(let key):
             if let handle = store.peek(key) { return store.rewrite(handle: handle, &context) }
             // Loading it starts its repair. Without room for that, a later scan finds it again.

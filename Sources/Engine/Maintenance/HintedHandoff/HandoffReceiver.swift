@@ -128,6 +128,7 @@ struct HandoffReceiver: MaintenanceJob {
             // A purge waits for all hints, so older ones come from a directory that was restored.
             var mayBePurged = handoff.isHint
             if injected(.mergesThePast) { mayBePurged = false }
+            if injected(.purgesBeforeHints) { mayBePurged = false }
             if mayBePurged { store.dropPurged(of: &delta, handle: handle, context) }
             if let refusal = store.merge(delta, into: handle, .pushed, &context) {
                 handoff.refuse(PeerMessage.Refusal(refusal))

@@ -299,6 +299,13 @@ struct HintedHandoff: MaintenanceJob {
         for index in deliveries.indices { endPass(index) }
     }
 
+    /// The hints of a member that is away may have another destination now.
+    mutating func follow(_: Routing.Change, _: inout ReplicaStore, _ context: inout ShardContext) {
+        for index in deliveries.indices where !context.routing.canReach(deliveries[index].target) {
+            deliveries[index].endPause()
+        }
+    }
+
     mutating func interrupt(_ change: Routing.Change, _: inout ShardContext) {
         for (index, delivery) in deliveries.enumerated() {
             let sent = chunks.entries.filter { $0.pending.target == delivery.target }

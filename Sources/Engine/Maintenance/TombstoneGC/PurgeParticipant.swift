@@ -112,6 +112,11 @@ struct PurgeParticipant: Sendable {
             let tombstone = work.tombstones[work.next]
             let key = ObjectKey(tombstone.key)
             let partition = context.routing.partition(of: key)
+            guard context.routing.holds(partition) else {
+                // It has moved away since the request came, and the cache may be out of date.
+                work.rejectNext()
+                continue
+            }
             guard !context.routing.isTiered || context.routing.replicas(of: key).isStoredHere else {
                 // This replica has no say, and is not behind for having missed it.
                 if let ms = work.watermarkMs {

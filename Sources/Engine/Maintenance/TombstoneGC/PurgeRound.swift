@@ -70,7 +70,7 @@ struct PurgeRound: Sendable {
     /// The last replica that did not hold a tombstone.
     private(set) var dissenter: NodeNumber?
 
-    private func restNs(_ context: borrowing ShardContext) -> UInt64 {
+    static func restNs(_ context: borrowing ShardContext) -> UInt64 {
         if injected(.purgesAtOnce) { return 0 }
         return context.settings.purgeRestNs
     }
@@ -80,12 +80,13 @@ struct PurgeRound: Sendable {
     /// Whether a waiting round may continue, by the current value of `purge-rest`.
     func isDue(_ context: borrowing ShardContext) -> Bool {
         let nowNs = context.now.monotonicNs
-        return retryNs <= nowNs && (!isProbed || startNs + restNs(context) <= nowNs)
+        return retryNs <= nowNs && (!isProbed || startNs + Self.restNs(context) <= nowNs)
     }
 
     /// The member whose timestamps the common clock has yet to pass; nil for none.
     func memberAhead(_ context: borrowing ShardContext) -> NodeNumber? {
-        isProbed && context.now.wallMs < latest.ms + restNs(context) / 2_000_000 ? latest.node : nil
+        isProbed && context.now.wallMs < latest.ms + Self.restNs(context) / 2_000_000
+            ? latest.node : nil
     }
 
     /// Whether the clock has gone back so far that a new round would end sooner.
@@ -130,7 +131,7 @@ struct PurgeRound: Sendable {
             return poll(.latestTimestamp, in: .probing, context.routing)
         }
         // The margin is for members that report nothing, or have forgotten by a restart.
-        watermarkMs = latest.ms + restNs(context) / 4_000_000
+        watermarkMs = latest.ms + Self.restNs(context) / 4_000_000
         guard context.clock.pass(watermarkMs: watermarkMs, context.now) else {
             throw PurgeBlocker(node: own, reason: .clock)
         }
@@ -256,7 +257,7 @@ struct PurgeRound: Sendable {
             if isLate { throw PurgeBlocker(node: own, reason: .differs) }
             return actions + [beginPass(firstNs: firstNs, nowNs, &changes)]
         }
-        let isHot = sinceNs + min(restNs(context) / 4, Self.equalityNsMax) <= nowNs
+        let isHot = sinceNs + min(Self.restNs(context) / 4, Self.equalityNsMax) <= nowNs
         for peer in unequal where !comparisons.contains(where: { $0.peer == peer }) {
             if isHot, reporters.contains(peer), !context.routing.isHeldBack(partition, with: peer),
                 context.routing.transfer(of: partition)?.newcomer != peer,

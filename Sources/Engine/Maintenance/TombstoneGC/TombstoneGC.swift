@@ -105,7 +105,7 @@ struct TombstoneGC: MaintenanceJob {
         invariant(resting.count <= led.count, "a round belongs to a partition that is not led")
         blockers = [:]
         // Spread over the least time that a round takes.
-        let stepNs = context.settings.purgeRestNs / UInt64(context.routing.partitioning.count)
+        let stepNs = PurgeRound.restNs(context) / UInt64(context.routing.partitioning.count)
         let duesNs = Dictionary(uniqueKeysWithValues: led.map { ($0.partition, $0.dueNs) })
         led = context.routing.partitioning.all.filter { leads($0, context) }.map {
             ($0, duesNs[$0] ?? context.now.monotonicNs + UInt64($0.index) * stepNs)
@@ -175,10 +175,10 @@ struct TombstoneGC: MaintenanceJob {
             store.changes.end(partition)
         }
         // `purge-rest` may have been lowered.
-        led[place].dueNs = min(led[place].dueNs, nowNs + context.settings.purgeRestNs)
+        led[place].dueNs = min(led[place].dueNs, nowNs + PurgeRound.restNs(context))
         guard led[place].dueNs <= nowNs, !running.contains(where: { $0.partition == partition })
         else { return nil }
-        led[place].dueNs = nowNs + context.settings.purgeRestNs
+        led[place].dueNs = nowNs + PurgeRound.restNs(context)
         // The tree is still being counted.
         guard let total = store.trees.whole[partition]?.total else { return nil }
         waitingSinceNs[partition] = total.tombstones > 0 ? waitingSinceNs[partition] ?? nowNs : nil
@@ -227,7 +227,7 @@ struct TombstoneGC: MaintenanceJob {
             if round.readsAll, departedSinceNs[partition] ?? .max < round.startNs {
                 departedSinceNs[partition] = nil
             }
-            schedule(partition, atNs: round.startNs + context.settings.purgeRestNs)
+            schedule(partition, atNs: round.startNs + PurgeRound.restNs(context))
         } else if running[index].stage == .waiting {
             // Every member has responded.
             if blockers[partition]?.reason == .unreachable { blockers[partition] = nil }
@@ -245,7 +245,7 @@ struct TombstoneGC: MaintenanceJob {
         _ round: PurgeRound, by blocker: PurgeBlocker, _ changes: inout ChangeFilter,
         _ context: ShardContext
     ) {
-        let (nowNs, restNs) = (context.now.monotonicNs, context.settings.purgeRestNs)
+        let (nowNs, restNs) = (context.now.monotonicNs, PurgeRound.restNs(context))
         let retryNs = nowNs + min(max(restNs / 8, Self.retryNsMin), PurgeRound.timeoutNs)
         requests.cancel { $0.partition == round.partition }
         blockers[round.partition] = blocker
@@ -292,6 +292,8 @@ struct TombstoneGC: MaintenanceJob {
         case .departedActorsFound(let partition):
             departedSinceNs[partition] = departedSinceNs[partition] ?? context.now.monotonicNs
         case .expire(let key):
+            // The partition may have moved away since the sweeper read the key.
+            guard context.routing.holds(key) else { return }
             if let handle = store.peek(key) { return store.expire(handle: handle, &context) }
             // Without room for the load, a later sweep finds the key again.
             _ = KeyLoad.begin(key, task: PurgeParticipant.expiryTask, &store, &context)

@@ -27,6 +27,8 @@ extension Verification {
         _ partitions: [PartitionID], _ trees: Forest, _ context: inout ShardContext
     ) {
         if injected(.mergesThePast) { return }
+        // Waiting for watermarks would also bring the current topology.
+        if injected(.servesUnconfirmed) { return }
         guard context.settings.confirmsEpoch else { return }
         for partition in partitions
         where !context.routing.isAlone || context.routing.unverified.contains(partition) {

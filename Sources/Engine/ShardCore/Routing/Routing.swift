@@ -136,11 +136,19 @@ struct Routing: Sendable {
         return split
     }
 
-    mutating func adopt(_ topology: Topology) -> Change {
+    /// - Parameter inFlight: the replica sets of the requests in flight.
+    mutating func adopt(_ topology: Topology, inFlight: [ReplicaSet] = []) -> Change {
         let stamp = Timestamp(rawValue: topology.flushStamp)
         let after = topology.placement
         // Requests continue across the stages of a move that raise no fence.
         var isChanged = topology.fences.map { $0 > epoch }
+        // A move waits for requests from before its last stage, unless their node seems dead.
+        for replicas in inFlight where replicas.view.epoch < epoch {
+            for partition in topology.partitioning.partitions(of: replicas.positions)
+            where topology.fences[partition.index] > replicas.view.epoch {
+                isChanged[partition.index] = true
+            }
+        }
         let given = transfers.map(\.partition).filter {
             var next = topology.holders(of: $0)
             if injected(.dropsWhileRead) { next = Array(after.replicas(of: $0)) }
@@ -311,6 +319,9 @@ struct Routing: Sendable {
     func holds(_ partition: PartitionID) -> Bool {
         table.place(of: node, in: partition) != nil || transfer(of: partition)?.companion == node
     }
+
+    /// Whether this node stores the key's partition. The cache keeps keys of others for a while.
+    func holds(_ key: ObjectKey) -> Bool { holds(partition(of: key)) }
 
     /// The view for anti-entropy. Its fence also rejects nodes that have not heard of a split, of a
     /// change of the compared keys, or of a move that is streaming or being verified.
