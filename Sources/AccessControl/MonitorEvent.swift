@@ -12,12 +12,14 @@ public struct MonitorEvent: Sendable {
     private let userID: UInt64
 
     /// Nil for an administrative command, which Redis does not show either.
-    public init?(_ arguments: some RequestArguments, by user: User, client: String, wallUs: UInt64)
-    {
+    public init?(
+        _ arguments: some RequestArguments, by user: User, client: String, database: Int = 0,
+        wallUs: UInt64
+    ) {
         let uses = CommandUse.all(in: arguments)
         guard let use = uses.last, !use.spec.flags.contains(.admin) else { return nil }
         var line = [UInt8]("\(wallUs / 1_000_000).")
-        line += "\(1_000_000 + wallUs % 1_000_000) [0 \(client)]".utf8.dropFirst()
+        line += "\(1_000_000 + wallUs % 1_000_000) [\(database) \(client)]".utf8.dropFirst()
         if Redaction.applies(to: use.spec.id) {
             let words = (use.start..<arguments.argumentCount).map { arguments.argument($0) }
             Self.append(ArgumentList(Redaction.redact(words, of: use.spec.id)), to: &line)

@@ -56,7 +56,7 @@ public protocol AdminBackend: Sendable {
     func upgrade() throws(AdminError) -> UpgradeReport
     /// Raises the feature level to the highest that this node supports, and waits for the commit.
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport
-    func explain(key: [UInt8]) throws(AdminError) -> KeyReport
+    func explain(key: [UInt8], in database: Database) throws(AdminError) -> KeyReport
     func metrics() throws(AdminError) -> [Metric]
 }
 

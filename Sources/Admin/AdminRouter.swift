@@ -3,6 +3,7 @@ internal import MartletCommands
 internal import MartletEssentials
 public import MartletLogging
 internal import MartletMembership
+internal import MartletPlacement
 public import MartletSettings
 
 /// Turns requests to the admin port into answers. Does no I/O of its own.
@@ -41,7 +42,7 @@ public import MartletSettings
 ///     DELETE /v1/backup   ends what is under way of these
 ///     GET  /v1/upgrade    `UpgradeReport`
 ///     POST /v1/upgrade/finalize   raises the cluster's feature level
-///     GET  /v1/explain    `KeyReport`; `?key=` percent-encoded
+///     GET  /v1/explain    `KeyReport`; `?key=` percent-encoded, and optionally `&db=`
 ///     GET  /v1/config     `{"settings": [{"name", "value"}]}`; `?pattern=` as for CONFIG GET
 ///     PUT  /v1/config     `{"name", "value"}` changes a setting (POST does, too)
 ///     POST /v1/config/rewrite   makes the configuration file say what the server does
@@ -182,7 +183,11 @@ public struct AdminRouter: Sendable {
             guard let key = request.parameter("key") else {
                 return .error(400, "missing parameter 'key': use /v1/explain?key=…")
             }
-            return .json(try backend.explain(key: key).json)
+            let number = request.parameter("db").map { Int64(decimal: $0) } ?? 0
+            guard let database = number.flatMap({ Database($0) }) else {
+                return .error(400, "'db' must be 0 to \(Database.count - 1)")
+            }
+            return .json(try backend.explain(key: key, in: database).json)
         case "/v1/metrics":
             let glob = Glob(pattern(of: request))
             let metrics = try backend.metrics().filter { glob.matches(Array($0.name.utf8)) }

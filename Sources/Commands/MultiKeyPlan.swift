@@ -1,3 +1,4 @@
+public import MartletPlacement
 public import MartletRESP
 
 /// A command on several keys, as a state machine that issues single-key requests.
@@ -23,6 +24,12 @@ protocol MultiKeyCommand: Sendable {
     /// What a request's `WRONGTYPE` error is replaced with, such as null for `MGET`; nil by
     /// default.
     var wrongTypeReply: Reply? { get }
+
+    /// Whether the command names another database than 0; false by default.
+    var namesDatabase: Bool { get }
+
+    /// Tells the command its connection's database, before the first step. Most need not know.
+    mutating func select(_ database: Database)
 }
 
 extension MultiKeyCommand {
@@ -31,6 +38,8 @@ extension MultiKeyCommand {
     var outlivesClient: Bool { false }
     var handlesErrors: Bool { false }
     var wrongTypeReply: Reply? { nil }
+    var namesDatabase: Bool { false }
+    func select(_: Database) {}
 }
 
 /// Runs a multi-key command.
@@ -71,6 +80,12 @@ public struct MultiKeyPlan: Sendable {
 
     /// Whether the plan must go on, with its replies, if the client disconnects now.
     public var outlivesClient: Bool { command.outlivesClient }
+
+    /// Whether the command names another database than 0.
+    public var namesDatabase: Bool { command.namesDatabase }
+
+    /// Call before the first step, unless the connection is in database 0.
+    public mutating func select(_ database: Database) { command.select(database) }
 
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     /// Must not be called once the plan has finished.

@@ -7,6 +7,8 @@ extension Martlet {
         public var user: String?
         /// Never printed. ``Martlet/setPassword(_:)`` changes it for a running client.
         public var password: String?
+        /// The numbered database that all commands of this client use, 0 to 15.
+        public var database = 0
         /// How long a call may take. Longer than the nodes' own `request-timeout-ms`, or their word
         /// on why a command failed comes too late.
         public var timeout = Duration.seconds(5)
@@ -64,6 +66,7 @@ extension Martlet {
             guard 1...1024 ~= transactionsPerNode else {
                 throw Self.misuse("transactionsPerNode must be 1 to 1024")
             }
+            guard 0...15 ~= database else { throw Self.misuse("database must be 0 to 15") }
             var pool = Pool.Settings(seeds: seeds)
             pool.connectionsPerNode = connectionsPerNode
             pool.exclusiveConnectionsPerNode = transactionsPerNode
@@ -82,7 +85,8 @@ extension Martlet {
         /// The commands with which a connection begins.
         private var greeting: [[UInt8]] {
             let quorums = consistency.allWords.map(\.storedBytes)
-            let more = quorums.isEmpty ? [] : [["CONSISTENCY".storedBytes] + quorums]
+            var more = quorums.isEmpty ? [] : [["CONSISTENCY".storedBytes] + quorums]
+            if database != 0 { more.append(["SELECT", String(database)].map(\.storedBytes)) }
             return [Self.hello(user: user, password: password)] + more.map(Command.encode)
         }
 
@@ -117,7 +121,8 @@ extension Martlet.Configuration: CustomReflectable {
                 "nodes": nodes.map(Self.redacted),
                 "user": user as Any,
                 "password": password.map { _ in "<redacted>" } as Any,
-                "timeout": timeout, "readPatience": readPatience, "hedgesReads": hedgesReads,
+                "database": database, "timeout": timeout, "readPatience": readPatience,
+                "hedgesReads": hedgesReads,
                 "keepAlive": keepAlive, "hasObserver": observer != nil, "followsRing": followsRing,
                 "tls": tls as Any, "hasTransport": transport != nil, "balancing": balancing,
                 "connectionsPerNode": connectionsPerNode, "isolatesReads": isolatesReads,

@@ -13,6 +13,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let topologySections = FeatureLevel(rawValue: 2)
     /// Hashes, sets, sorted sets, lists and HyperLogLogs: their records and their commands.
     public static let collections = FeatureLevel(rawValue: 3)
+    /// Keys in other databases than 0.
+    public static let databases = collections
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

@@ -6,7 +6,7 @@ internal import MartletHashing
 // reorder or reuse.
 //
 //     u8   version, 1 or 2
-//     u32  the low half of XXH3-64 of the key (little endian)
+//     u32  the low half of XXH3-64 of the key, XORed with its database (little endian)
 //     …    causal context (CausalContext+Coding)
 //     …    marks of counters (CounterMark+Coding), in version 2
 //
@@ -33,25 +33,33 @@ package enum ContextToken {
         }
     }
 
+    private static func hash(of key: [UInt8], _ database: UInt8) -> UInt32 {
+        UInt32(truncatingIfNeeded: xxh3(key)) ^ UInt32(database)
+    }
+
     /// Empty for a key that was never written.
-    package static func encode(_ sighting: Sighting, of key: [UInt8]) -> [UInt8] {
+    package static func encode(_ sighting: Sighting, of key: [UInt8], database: UInt8 = 0)
+        -> [UInt8]
+    {
         guard !sighting.context.isEmpty else { return [] }
         let hasCounters = !sighting.marks.isEmpty
         var bytes: [UInt8] = [hasCounters ? version : versionWithoutCounters]
-        bytes.appendLittleEndian(UInt32(truncatingIfNeeded: xxh3(key)))
+        bytes.appendLittleEndian(Self.hash(of: key, database))
         sighting.context.encode(into: &bytes)
         if hasCounters { sighting.marks.encode(into: &bytes) }
         return bytes
     }
 
-    package static func decode(_ bytes: [UInt8], of key: [UInt8]) throws(Failure) -> Sighting {
+    package static func decode(_ bytes: [UInt8], of key: [UInt8], database: UInt8 = 0)
+        throws(Failure) -> Sighting
+    {
         guard !bytes.isEmpty else { return Sighting() }
         do {
             var reader = ByteReader(bytes)
             let version = try reader.readByte()
             guard versionWithoutCounters...Self.version ~= version else { throw Failure.malformed }
             let hash: UInt32 = try reader.readLittleEndian()
-            guard hash == UInt32(truncatingIfNeeded: xxh3(key)) else { throw Failure.otherKey }
+            guard hash == Self.hash(of: key, database) else { throw Failure.otherKey }
             let context = try CausalContext(from: &reader)
             let marks =
                 version == versionWithoutCounters

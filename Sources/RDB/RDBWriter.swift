@@ -1,7 +1,7 @@
 internal import MartletEssentials
 public import MartletObjects
 
-/// Writes an RDB file with the keys of database 0, in pieces.
+/// Writes an RDB file in pieces.
 public struct RDBWriter: Sendable {
     private let version: RDBVersion
     private var pending: [UInt8]
@@ -12,6 +12,12 @@ public struct RDBWriter: Sendable {
     public init(version: RDBVersion) {
         self.version = version
         pending = version.header + [Opcode.database.rawValue, 0]
+    }
+
+    /// The keys that follow are in this database; at first that is 0.
+    public mutating func select(database: UInt8) {
+        invariant(database < 64, "the number needs a longer encoding")
+        pending += [Opcode.database.rawValue, database]
     }
 
     /// Redis refuses to load a file in which a key occurs twice.

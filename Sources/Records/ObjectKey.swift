@@ -5,8 +5,8 @@ public struct ObjectKey: Hashable, Sendable {
     public let position: Position
     public let bytes: [UInt8]
 
-    public init(_ bytes: [UInt8]) {
-        self.position = Position(of: bytes)
+    public init(_ bytes: [UInt8], in database: Database = .zero) {
+        self.position = Position(of: bytes, in: database)
         self.bytes = bytes
     }
 
@@ -15,6 +15,9 @@ public struct ObjectKey: Hashable, Sendable {
         self.position = position
         self.bytes = bytes
     }
+
+    /// Hashes the key again.
+    public var database: Database { position.database(of: bytes.span) }
 
     public static func == (left: ObjectKey, right: ObjectKey) -> Bool {
         left.position == right.position && left.bytes == right.bytes

@@ -66,6 +66,17 @@ public enum RecordKey {
         return Position(rawValue: position)
     }
 
+    /// The database of a head record's key; meaningless for anything else.
+    public static func database(ofHead name: Span<UInt8>) -> Database {
+        guard name.count >= 10 else { return .zero }
+        var (position, start): (UInt64, Int) = (0, 8)
+        for index in 0..<start { position = position << 8 | UInt64(name[index]) }
+        // Skip the key's length.
+        while start < name.count - 2, name[start] >= 0x80 { start += 1 }
+        let key = name.extracting(start + 1..<name.count - 1)
+        return Position(rawValue: position).database(of: key)
+    }
+
     /// Reads back the key of a head record; nil for records of other kinds.
     public static func parseHead(_ bytes: [UInt8]) throws(DecodingError) -> ObjectKey? {
         var reader = ByteReader(bytes)

@@ -1,4 +1,5 @@
 internal import MartletLogging
+internal import MartletPlacement
 internal import MartletPlatform
 
 /// A name of Redis' configuration that clients and tools ask for. Its answer follows from Martlet's
@@ -23,7 +24,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "cluster-enabled") { $0.isClusterMode ? "yes" : "no" },
         RedisSetting(name: "cluster-require-full-coverage") { _ in "no" },
         RedisSetting(name: "daemonize") { _ in "no" },
-        RedisSetting(name: "databases") { _ in "1" },
+        RedisSetting(name: "databases") { _ in "\(Database.count)" },
         RedisSetting(name: "dbfilename") { _ in "" },
         RedisSetting(name: "dir") { $0.dataDirectory },
         RedisSetting(name: "hash-max-listpack-entries") { _ in "512" },

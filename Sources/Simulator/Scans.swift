@@ -140,7 +140,7 @@ struct Scans {
             repeating: KeyCensus(flushed: flushed, nowMs: now.wallMs), count: partitioning.count)
         for key in cluster[index].disk.keys {
             let record = cluster[index].disk.records[key] ?? []
-            found[partitioning.partition(of: key.position).index].add(record)
+            found[partitioning.partition(of: key.position).index].add(record, in: key.database)
         }
         var effects: [ShardEffect] = []
         for partition in partitioning.all {

@@ -50,7 +50,8 @@ struct RawTable {
         guard let properties else {
             // Only an object's key begins with the hash of what follows.
             guard let name = firstKey, let key = try? RecordKey.parseHead(name) else { return nil }
-            return RecordKey.head(of: ObjectKey(key.bytes)) == name ? .objects : nil
+            return RecordKey.head(of: ObjectKey(key.bytes, in: key.database)) == name
+                ? .objects : nil
         }
         // An ingested file names none, and only objects are ingested.
         guard let name = properties["rocksdb.column.family.name"], !name.isEmpty else {

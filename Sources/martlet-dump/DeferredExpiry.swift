@@ -30,6 +30,12 @@ struct DeferredExpiry {
         return Self.shifted(deadlineMs)
     }
 
+    /// `key` may have got the value of the key `source` of another database.
+    mutating func note(_ key: [UInt8], copiedFrom source: [UInt8], in other: DeferredExpiry) {
+        if other.keys.contains(source) { keys.insert(key) }
+        if other.hashes.contains(source) { hashes.insert(key) }
+    }
+
     mutating func shiftFields(of value: Value, key: [UInt8]) -> Value {
         guard value.hasFieldExpiry, case .hash(var fields) = value else { return value }
         hashes.insert(key)

@@ -5,10 +5,13 @@ internal import MartletPlatform
 
 // The format of a dump. On disk. Never reorder or reuse.
 //
-//     "martlet-dump", version (1) = 2; a reader refuses any other
+//     "martlet-dump", version (1) = 2 or 3; a reader refuses any other
 //     pages, each: size of its body, XXH3-64 of its body (8 each, big-endian), body
-//     body: whether it is the last (1), id of the cluster, pattern, cursor, then keys up to its end
+//     body: whether it is the last (1), in version 3 the database (1) and whether the dump is
+//         limited to it (1), id of the cluster, pattern, cursor, then keys up to its end
 //     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
+//
+// Version 2 is written for dumps of database 0 alone, so that earlier releases can read them.
 //
 // A file to be read may hold several dumps, one after the other, and may be compressed with gzip.
 //
@@ -26,12 +29,12 @@ struct DumpedKey {
     /// A hash, set, sorted set or list.
     let collection: Value?
 
-    init(name: [UInt8], record: [UInt8]) throws(DecodingError) {
+    init(name: [UInt8], record: [UInt8], database: Int) throws(DecodingError) {
         let object = try Object(decoding: record)
         self.name = name
         // A string stays readable by releases without collections, even if it replaced one.
         self.record = object.withoutReplacedCollections?.encoded() ?? record
-        context = ContextToken.encode(object.sighting, of: name)
+        context = ContextToken.encode(object.sighting, of: name, database: UInt8(database))
         deadlineMs = object.deadlineMs ?? 0
         // As it was when it was read, which was before its deadline.
         siblings = object.siblings(nowMs: 0)
@@ -43,18 +46,25 @@ struct DumpedKey {
 
 struct DumpPage {
     var isLast = false
+    /// Of its keys and its cursor. Databases are dumped in ascending order.
+    var database = 0
+    /// Whether the export was told to take only this database; false in version 2.
+    var isOnlyDatabase = false
     /// That it comes from.
     var cluster: [UInt8]
     /// Of the keys that the dump is about.
     var pattern: [UInt8]
-    /// `SCAN` goes on here for all keys that neither this page nor an earlier one has.
+    /// `SCAN` goes on here for all keys that neither this page nor an earlier one has. Empty if
+    /// the database is complete and another follows.
     var cursor: [UInt8]
     var keys: [DumpedKey] = []
 }
 
 extension DumpPage {
-    fileprivate var body: [UInt8] {
+    fileprivate func body(hasDatabases: Bool) -> [UInt8] {
+        invariant(hasDatabases || database == 0, "the dump's version has no other databases")
         var bytes: [UInt8] = [isLast ? 1 : 0]
+        if hasDatabases { bytes += [UInt8(database), isOnlyDatabase ? 1 : 0] }
         bytes.appendSized(cluster)
         bytes.appendSized(pattern)
         bytes.appendSized(cursor)
@@ -65,15 +75,21 @@ extension DumpPage {
         return bytes
     }
 
-    fileprivate init(body: [UInt8]) throws(DecodingError) {
+    fileprivate init(body: [UInt8], hasDatabases: Bool) throws(DecodingError) {
         var reader = ByteReader(body)
         isLast = try reader.readByte() == 1
+        if hasDatabases {
+            database = Int(try reader.readByte())
+            isOnlyDatabase = try reader.readByte() == 1
+        }
+        guard database < Databases.countMax else { throw .invalid("database") }
         cluster = try reader.readSized(max: body.count)
         pattern = try reader.readSized(max: body.count)
         cursor = try reader.readSized(max: body.count)
         while !reader.isAtEnd {
             let name = try reader.readSized(max: body.count)
-            keys.append(try DumpedKey(name: name, record: reader.readSized(max: body.count)))
+            let record = try reader.readSized(max: body.count)
+            keys.append(try DumpedKey(name: name, record: record, database: database))
         }
     }
 }
@@ -81,7 +97,7 @@ extension DumpPage {
 /// Pages that are read or written one after the other.
 struct DumpFile {
     private static let name = Array("martlet-dump".utf8)
-    private static let head = name + [2]
+    private static let headSize = name.count + 1
     private static let pageHeadSize = 16
     /// A damaged size is not to take all memory.
     private static let bodySizeMax = 2 << 30
@@ -95,6 +111,13 @@ struct DumpFile {
     private var size = 0
     /// Of all pages that were read.
     private(set) var digest: UInt64 = 0
+    /// Whether the current dump has version 3.
+    private(set) var hasDatabases = false
+
+    private static func head(hasDatabases: Bool) -> [UInt8] { name + [hasDatabases ? 3 : 2] }
+
+    /// Chooses version 3, unless the file has its head already.
+    mutating func allowDatabases() { if size == 0 { hasDatabases = true } }
 
     init(_ path: String, for use: SequentialFile.Use) throws {
         let input =
@@ -108,7 +131,7 @@ struct DumpFile {
         file = opened.file
         input = opened
         guard use != .creating else { return }
-        let head = try input.read(Self.head.count)
+        let head = try input.read(Self.headSize)
         if use == .continuing {
             guard !head.isEmpty else { return }
             guard !head.starts(with: DumpInput.gzipMagic) else {
@@ -119,7 +142,8 @@ struct DumpFile {
     }
 
     private mutating func begin(with head: [UInt8]) throws {
-        guard head == Self.head else {
+        hasDatabases = head == Self.head(hasDatabases: true)
+        guard head == Self.head(hasDatabases: hasDatabases) else {
             if !head.isEmpty, Self.name.starts(with: head) { throw cutShort }
             if head.starts(with: Self.name) {
                 throw Failure.failed("\(path) was written by a later release")
@@ -147,7 +171,7 @@ struct DumpFile {
         let body = try input.read(Int(count))
         guard try reader.readBigEndian(UInt64.self) == xxh3(body) else { return nil }
         // It is as it was written, so it must not be dropped as damaged.
-        guard let page = try? DumpPage(body: body) else {
+        guard let page = try? DumpPage(body: body, hasDatabases: hasDatabases) else {
             throw Failure.failed("the dump contains keys written by a later release")
         }
         size += head.count + body.count
@@ -161,7 +185,7 @@ struct DumpFile {
     mutating func read() throws -> DumpPage? {
         if isAtDumpEnd {
             input.expectDump()
-            let head = try input.read(Self.head.count)
+            let head = try input.read(Self.headSize)
             guard !head.isEmpty else { return nil }
             try begin(with: head)
         }
@@ -179,11 +203,11 @@ struct DumpFile {
     func dropRest() throws { try file.truncate(to: size) }
 
     mutating func append(_ page: DumpPage) throws {
-        let body = page.body
+        let body = page.body(hasDatabases: hasDatabases)
         guard body.count <= Self.bodySizeMax else {
             throw Failure.failed("some keys have more than 2 GiB of siblings: merge them first")
         }
-        var head = size == 0 ? Self.head : []
+        var head = size == 0 ? Self.head(hasDatabases: hasDatabases) : []
         head.appendBigEndian(UInt64(body.count))
         head.appendBigEndian(xxh3(body))
         try file.write(head)

@@ -5,22 +5,24 @@ internal import MartletRDB
 extension Export {
     /// Writes the keys as an RDB file. A scan returns each key once, which Redis requires.
     func writeRDB(_ version: RDBVersion, _ progress: inout Progress) async throws {
-        // No file is left behind for a wrong address.
-        _ = try await client.clusterID()
+        let readers = try await readers()
         let file = try SequentialFile(options.path, for: .creating)
         do {
             var writer = RDBWriter(version: version)
-            var cursor = Self.firstCursor
-            repeat {
-                let (next, names) = try await scan(from: cursor)
-                for group in try await divide(names) {
-                    for key in try await read(group) {
-                        append(key, to: &writer, version, &progress)
+            for reader in readers {
+                if reader.database != 0 { writer.select(database: UInt8(reader.database)) }
+                var cursor = DatabaseReader.firstCursor
+                repeat {
+                    let (next, names) = try await reader.scan(from: cursor)
+                    for group in try await reader.divide(names) {
+                        for key in try await reader.read(group) {
+                            append(key, to: &writer, version, &progress)
+                        }
+                        try file.write(writer.take())
                     }
-                    try file.write(writer.take())
-                }
-                cursor = next
-            } while cursor != Self.firstCursor
+                    cursor = next
+                } while cursor != DatabaseReader.firstCursor
+            }
             try file.write(writer.finish())
             try file.synchronize()
         } catch {

@@ -1,44 +1,44 @@
 internal import MartletClient
 internal import MartletPlatform
 
-/// Goes through all keys by `SCAN`, whose cursor is a position on the ring: it stays right through
-/// restarts and moves.
+/// Writes the keys of a cluster to a dump, one database after the other.
 struct Export {
-    let client: Martlet
+    let databases: Databases
     let options: Options
 
-    static let firstCursor = "0".storedBytes
-    private static let pageKeys = 500
-    /// A page ends with the key that makes it larger.
-    private static let pageBytes: Int64 = 8 << 20
-
     func run(_ progress: inout Progress) async throws {
-        // No file is left behind for a wrong address.
-        let cluster = try await client.clusterID().storedBytes
+        var readers = try await readers()
         var file = try DumpFile(options.path, for: options.resumes ? .continuing : .creating)
+        if readers.contains(where: { $0.database != 0 }) { file.allowDatabases() }
         var page = DumpPage(
-            cluster: cluster, pattern: options.pattern.storedBytes, cursor: Self.firstCursor)
-        if options.resumes {
-            while !page.isLast, let found = try file.readIfWhole() {
-                guard found.pattern == page.pattern else {
-                    throw Failure.failed(
-                        "the dump was started with --match '\(Key(found.pattern))'")
-                }
-                guard found.cluster == cluster else {
-                    throw Failure.failed("the dump was started on another cluster")
-                }
-                page = found
-                progress.note(page)
-            }
-            if page.isLast { try file.expectEnd() } else { try file.dropRest() }
+            database: readers[0].database, isOnlyDatabase: options.database != nil,
+            cluster: databases.clusterID.storedBytes,
+            pattern: options.pattern.storedBytes, cursor: DatabaseReader.firstCursor)
+        if options.resumes { try skipDone(&file, &page, &progress) }
+        guard !page.isLast else { return }
+        guard file.hasDatabases || readers.allSatisfy({ $0.database == 0 }) else {
+            throw Failure.failed("the dump was started on database 0 alone: add --database 0")
         }
+        readers.removeAll { $0.database <= page.database }
+        var reader = try reader(of: page.database)
         while !page.isLast {
-            let (next, names) = try await scan(from: page.cursor)
-            let groups = try await divide(names)
+            if page.cursor.isEmpty {
+                // Nothing is left only if a database was emptied before the export was resumed.
+                guard !readers.isEmpty else {
+                    (page.keys, page.isLast) = ([], true)
+                    return try file.append(page)
+                }
+                reader = readers.removeFirst()
+                (page.database, page.cursor) = (reader.database, DatabaseReader.firstCursor)
+            }
+            let (next, names) = try await reader.scan(from: page.cursor)
+            let groups = try await reader.divide(names)
             for (index, group) in groups.enumerated() {
-                page.keys = try await read(group)
+                page.keys = try await reader.read(group)
                 if index == groups.count - 1 {
-                    (page.cursor, page.isLast) = (next, next == Self.firstCursor)
+                    let isAtEnd = next == DatabaseReader.firstCursor
+                    page.isLast = isAtEnd && readers.isEmpty
+                    page.cursor = isAtEnd && !page.isLast ? [] : next
                 }
                 try file.append(page)
                 progress.note(page)
@@ -46,63 +46,47 @@ struct Export {
         }
     }
 
-    func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
-        // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
-        let (next, names) = try await client.insist {
-            try await client.command(
-                "SCAN", cursor, "COUNT", Self.pageKeys, "MATCH", options.pattern, isRead: true)
-        }.headAndList()
-        return (next, names.map { Key($0) })
-    }
-
-    /// One group at least.
-    func divide(_ names: [Key]) async throws -> [[Key]] {
-        var pipeline = Pipeline()
-        for name in names {
-            try pipeline.command(words: ["MEMORY", "USAGE", name], on: name, isRead: true)
-        }
-        var groups: [[Key]] = [[]]
-        var bytes: Int64 = 0
-        for (name, response) in zip(names, try await client.insist(on: pipeline)) {
-            if bytes >= Self.pageBytes {
-                groups.append([])
-                bytes = 0
+    /// Reads the pages that an interrupted run has written, and leaves the last one in `page`.
+    private func skipDone(
+        _ file: inout DumpFile, _ page: inout DumpPage, _ progress: inout Progress
+    )
+        throws
+    {
+        while !page.isLast, let found = try file.readIfWhole() {
+            guard found.pattern == page.pattern else {
+                throw Failure.failed("the dump was started with --match '\(Key(found.pattern))'")
             }
-            groups[groups.count - 1].append(name)
-            if case .integer(let size) = response { bytes += min(size, Self.pageBytes) }
-        }
-        return groups
-    }
-
-    /// Without those that have gone meanwhile.
-    func read(_ names: [Key]) async throws -> [DumpedKey] {
-        var pipeline = Pipeline()
-        for name in names {
-            try pipeline.command(words: ["DEXPORT", name], on: name, isRead: true)
-        }
-        return try zip(names, try await client.insist(on: pipeline)).compactMap { name, response in
-            guard response != .null else { return nil }
-            guard case .bytes(let record) = response,
-                let key = try? DumpedKey(name: name.bytes, record: record)
-            else {
-                throw Failure.failed("'\(name)' cannot be read: does the node run a later release?")
+            guard found.cluster == page.cluster else {
+                throw Failure.failed("the dump was started on another cluster")
             }
-            return key
+            let chosen = found.isOnlyDatabase ? found.database : nil
+            guard chosen == options.database || !file.hasDatabases && options.database == 0 else {
+                let how = chosen.map { "with --database \($0)" } ?? "without that --database"
+                throw Failure.failed("the dump was started \(how)")
+            }
+            page = found
+            progress.note(page)
         }
+        if page.isLast { try file.expectEnd() } else { try file.dropRest() }
     }
-}
 
-extension Response {
-    /// What `SCAN` answers.
-    fileprivate func headAndList() throws -> ([UInt8], [[UInt8]]) {
-        let strange = Failure.failed("unexpected reply: is the server a Martlet node?")
-        guard case .bytes(let head) = items?.first, let list = items?.last?.items else {
-            throw strange
+    private func reader(of database: Int) throws -> DatabaseReader {
+        DatabaseReader(
+            client: try databases.client(of: database), database: database,
+            pattern: options.pattern)
+    }
+
+    /// For the chosen database, or else for database 0 and all others that have keys. Ascending.
+    func readers() async throws -> [DatabaseReader] {
+        if let chosen = options.database { return [try reader(of: chosen)] }
+        let all = try (0..<databases.count).map(reader(of:))
+        return try await withThrowingTaskGroup(of: DatabaseReader?.self) { group in
+            for reader in all.dropFirst() {
+                group.addTask { try await reader.hasKeys() ? reader : nil }
+            }
+            var used = [all[0]]
+            for try await case let reader? in group { used.append(reader) }
+            return used.sorted { $0.database < $1.database }
         }
-        let values = try list.map { item in
-            guard case .bytes(let value) = item else { throw strange }
-            return value
-        }
-        return (head, values)
     }
 }

@@ -5,14 +5,14 @@ internal import MartletPlatform
 /// Makes keys what they are in a dump: under their own dots where the cluster finds that safe, so
 /// that contexts from before cover them, and else by new writes. A page may be written twice.
 struct Import {
-    let client: Martlet
+    let configuration: Martlet.Configuration
     let options: Options
     private var isWriting = false
     /// What to do after a failure.
     private var advice = ""
 
-    init(client: Martlet, options: Options) {
-        self.client = client
+    init(configuration: Martlet.Configuration, options: Options) {
+        self.configuration = configuration
         self.options = options
     }
 
@@ -44,20 +44,16 @@ struct Import {
             return try await importRedis([options.path], first: input, &progress)
         }
         var file = try DumpFile(options.path, input: input, for: .reading)
-        guard options.database ?? 0 == 0 else {
-            throw Failure.failed("'--database' is for RDB and AOF files, and this is a dump")
-        }
         try await importDump(&file, &progress)
     }
 
     private mutating func importRedis(
         _ paths: [String], first: DumpInput?, _ progress: inout Progress
     ) async throws {
-        let cluster = try await client.clusterID()
         var work = try await RedisImport(
-            client: client, options: options, paths: paths, first: first)
+            databases: Databases(configuration), options: options, paths: paths, first: first)
         do {
-            try await work.run(cluster: cluster, &progress)
+            try await work.run(&progress)
         } catch {
             isWriting = work.hasWritten
             if work.isAOF, work.hasWritten {
@@ -71,18 +67,24 @@ struct Import {
     private mutating func importDump(_ file: inout DumpFile, _ progress: inout Progress)
         async throws
     {
-        let cluster = try await client.clusterID()
-        let recordSizeMax = try await ServerLimits(of: client).argumentSizeMax
+        let databases = try await Databases(configuration)
+        let recordSizeMax = try await ServerLimits(of: databases.client).argumentSizeMax
         let markPath = options.markPath
         var mark = options.resumes ? markPath.flatMap { try? FileSystem.readText($0) } : nil
         // Pages before the mark count once it is found, which proves that they were imported.
         var skipped = Progress()
         while let page = try file.read() {
-            let place = "\(cluster) \(file.digest)"
+            let source = UInt64(page.database)
+            guard let database = options.destination(of: source, among: Databases.countMax) else {
+                continue
+            }
+            let client = try databases.client(of: database)
+            let place = "\(databases.clusterID) \(file.digest)" + options.selection
             if mark == nil {
                 isWriting = true
-                let (unfit, same) = try await offer(page.keys, recordSizeMax: recordSizeMax)
-                try await write(unfit)
+                let (unfit, same) = try await offer(
+                    page.keys, to: client, recordSizeMax: recordSizeMax)
+                try await write(unfit, to: client)
                 isWriting = false
                 progress.note(newContexts: unfit.count + same)
                 progress.note(page)
@@ -99,7 +101,7 @@ struct Import {
 
     /// Returns the keys that have yet to be written, and how many were the same under other dots.
     private func offer(
-        _ keys: [DumpedKey], recordSizeMax: Int
+        _ keys: [DumpedKey], to client: Martlet, recordSizeMax: Int
     ) async throws -> (unfit: [DumpedKey], same: Int) {
         var (offered, unfit, same) = ([DumpedKey](), [DumpedKey](), 0)
         var pipeline = Pipeline()
@@ -121,7 +123,7 @@ struct Import {
         return (unfit, same)
     }
 
-    private func write(_ keys: [DumpedKey]) async throws {
+    private func write(_ keys: [DumpedKey], to client: Martlet) async throws {
         do {
             _ = try await client.insist(on: try writes(of: keys))
         } catch let error as ClientError where error.code == .invalid {

@@ -5,14 +5,17 @@ extension Martlet {
     /// Long enough for a node that has failed to be noticed.
     private static let pausesMs = [100, 500, 1000, 2000, 4000, 8000]
 
-    func clusterID() async throws -> String {
-        let field = "cluster_id:"
+    /// The fields of `INFO`, by name.
+    func infoFields() async throws -> [String: String] {
         do {
             let info = try await with(timeout: .seconds(5)).command(
                 "INFO", "everything", isRead: true)
-            let line = info.text?.split(whereSeparator: \.isNewline).first { $0.hasPrefix(field) }
-            guard let line else { throw Failure.failed("the server is not a Martlet node") }
-            return String(line.dropFirst(field.count))
+            var fields: [String: String] = [:]
+            for line in info.text?.split(whereSeparator: \.isNewline) ?? [] {
+                let parts = line.split(separator: ":", maxSplits: 1).map(String.init)
+                if parts.count == 2 { fields[parts[0]] = parts[1] }
+            }
+            return fields
         } catch let error as ClientError where error.code == .timedOut {
             throw Failure.failed("\(error.message) (is that a node's client port? see --node)")
         }

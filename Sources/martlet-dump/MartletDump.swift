@@ -34,14 +34,15 @@ typealias Failure = CommandLineTool.Failure
         switch options.action {
         case .list: return try list(options.path)
         case .export:
-            let work = try Export(client: connect(options), options: options)
+            let work = try await Export(
+                databases: Databases(configuration(options)), options: options)
             if let version = options.rdbVersion {
                 try await work.writeRDB(version, &progress)
             } else {
                 try await work.run(&progress)
             }
         case .import:
-            var work = try Import(client: connect(options), options: options)
+            var work = Import(configuration: try configuration(options), options: options)
             try await work.run(&progress)
         }
         CommandLineTool.write(
@@ -50,7 +51,7 @@ typealias Failure = CommandLineTool.Failure
         if progress.omissions.isPartial { exit(partialStatus) }
     }
 
-    private static func connect(_ options: Options) throws -> Martlet {
+    private static func configuration(_ options: Options) throws -> Martlet.Configuration {
         var configuration = Martlet.Configuration(nodes: options.nodes)
         configuration.user = Secrets.clientUser(options.user)
         configuration.password = try Secrets.clientPassword()
@@ -64,23 +65,24 @@ typealias Failure = CommandLineTool.Failure
                 keyFile: options.tls.keyFile, serverName: options.tls.serverName,
                 verifiesServer: options.tls.verifiesServer)
         }
-        return try Martlet(configuration)
+        return configuration
     }
 
     private static func list(_ path: String) throws {
         var file = try DumpFile(path, for: .reading)
         while let page = try file.read() {
-            CommandLineTool.write(page.keys.map { $0.json.text + "\n" }.joined())
+            CommandLineTool.write(page.keys.map { $0.json(in: page.database).text + "\n" }.joined())
         }
     }
 }
 
 extension DumpedKey {
-    fileprivate var json: JSON {
+    fileprivate func json(in database: Int) -> JSON {
         [
             "key": .string(name.percentEncoded), "context": .string(context.percentEncoded),
             "deadline_ms": deadlineMs > 0 ? .exact(deadlineMs) : .null,
             "siblings": Self.json(siblings), "type": .string(typeName), "elements": elements,
+            "database": .integer(database),
         ]
     }
 

@@ -19,9 +19,9 @@ struct Options {
         or followed by anything else; 'import' then reports how many keys it wrote.
 
         'import' also reads the RDB and AOF files of Redis 2 to 8 and Valkey 9. For a multi-part
-        AOF, FILE is its directory or manifest. Whatever Martlet cannot hold, such as streams,
-        module types and other databases, is named and counted. An AOF replaces every key that it
-        names, and is always replayed from its start.
+        AOF, FILE is its directory or manifest. Whatever Martlet cannot hold, such as streams and
+        module types, is named and counted. An AOF replaces every key that it names, and is always
+        replayed from its start.
 
         Contexts that clients read before the export stay valid, unless the target cluster knows a
         value as superseded or deleted, or has flushed or purged keys since it was written. Such
@@ -34,7 +34,8 @@ struct Options {
           --format FORMAT   export as 'martlet' (the default) or as 'rdb', which Redis loads
           --rdb-version N   9 (the default: Redis 5 and later, without hash field expiries),
                             12 (Redis 7.4 and later) or 80 (Valkey 9)
-          --database N      import this database of an RDB or AOF file, and no other (default 0)
+          --database N      export or import only this database (default: all)
+          --into N          import the keys of --database into this one instead
           --resume          continue an interrupted run; an import saves its progress
                             in FILE.imported
           --json            print the summary as JSON
@@ -55,8 +56,10 @@ struct Options {
     private(set) var pattern = "*"
     /// Nil unless the export is to be an RDB file.
     private(set) var rdbVersion: RDBVersion?
-    /// The database to import; nil if none was chosen.
-    private(set) var database: UInt64?
+    /// The only database to export or import; nil for all.
+    private(set) var database: Int?
+    /// Where `database` is imported to; nil for the one with its number.
+    private var destination: Int?
     private(set) var resumes = false
     private(set) var wantsJSON = false
     private(set) var tls = ToolTLSOptions()
@@ -65,6 +68,17 @@ struct Options {
 
     /// The file in which an import saves its progress. A pipe has none.
     var markPath: String? { isStream ? nil : path + ".imported" }
+
+    /// Tells the saved progress of an import from that with other databases.
+    var selection: String { database.map { " \($0)>\(destination ?? $0)" } ?? "" }
+
+    /// The database into which keys of `source` are imported; nil if they are not.
+    ///
+    /// - Parameter count: how many databases the cluster has.
+    func destination(of source: UInt64, among count: Int) -> Int? {
+        guard let database else { return source < count ? Int(source) : nil }
+        return source == database ? destination ?? database : nil
+    }
 
     init(_ arguments: [String]) throws(Failure) {
         var words: [String] = []
@@ -80,7 +94,7 @@ struct Options {
             case "--node", "--match":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 if word == "--node" { nodes.append(value) } else { pattern = value }
-            case "--format", "--rdb-version", "--database":
+            case "--format", "--rdb-version", "--database", "--into":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 formatOptions[word] = value
             case _ where word.hasPrefix("--"):
@@ -103,6 +117,7 @@ struct Options {
         if nodes.isEmpty { nodes = ["127.0.0.1:7379"] }
         if resumes, isStream { throw .usage("'--resume' needs a file") }
         if pattern != "*", action != .export { throw .usage("'--match' requires 'export'") }
+        try parseDatabases(formatOptions)
         try parseFormat(formatOptions)
         if action == .export, !resumes, !isStream, FileSystem.exists(path) {
             let resuming = rdbVersion == nil ? "continue it with --resume, or " : ""
@@ -110,12 +125,26 @@ struct Options {
         }
     }
 
-    private mutating func parseFormat(_ values: [String: String]) throws(Failure) {
+    private mutating func parseDatabases(_ values: [String: String]) throws(Failure) {
         if let text = values["--database"] {
-            guard action == .import else { throw .usage("'--database' requires 'import'") }
+            guard action != .list else { throw .usage("'list' shows all databases") }
             guard let number = UInt32(text) else { throw .usage("'--database' needs a number") }
-            database = UInt64(number)
+            database = Int(number)
         }
+        if let text = values["--into"] {
+            guard action == .import, database != nil else {
+                throw .usage("'--into' requires 'import' and '--database'")
+            }
+            guard let number = UInt32(text) else { throw .usage("'--into' needs a number") }
+            destination = Int(number)
+        }
+        guard destination ?? database ?? 0 < Databases.countMax else {
+            let advice = action == .import ? ": choose one with '--into'" : ""
+            throw .usage("Martlet has databases 0 to \(Databases.countMax - 1)\(advice)")
+        }
+    }
+
+    private mutating func parseFormat(_ values: [String: String]) throws(Failure) {
         if values["--format"] != nil, action != .export {
             throw .usage("'--format' requires 'export': the format of an input is detected")
         }

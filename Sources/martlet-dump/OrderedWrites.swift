@@ -23,7 +23,8 @@ struct OrderedWrites {
     /// Errors that are about one command. Any other ends the import.
     private static let rejectionCodes = ["ERR", "WRONGTYPE", "BUSYKEY"]
 
-    private let client: Martlet
+    private var client: Martlet
+    private var database = 0
     /// Whether a write with an unknown outcome may be sent again: each key is only overwritten.
     var areIdempotent = false
     private var pending: [Write] = []
@@ -31,9 +32,18 @@ struct OrderedWrites {
     private var countsByKey: [[UInt8]: Int] = [:]
     private(set) var hasRejections = false
 
-    init(client: Martlet) { self.client = client }
+    init(_ databases: Databases) { client = databases.client }
 
     var isEmpty: Bool { pending.isEmpty }
+
+    /// Later writes go to this database, once those before them are done.
+    mutating func select(_ database: Int, _ databases: Databases, _ progress: inout Progress)
+        async throws
+    {
+        guard database != self.database else { return }
+        try await flush(&progress)
+        (self.database, client) = (database, try databases.client(of: database))
+    }
 
     mutating func append(_ write: Write, _ progress: inout Progress) async throws {
         let weight = write.keys.count > 1 ? Self.countPerKeyMax : 1

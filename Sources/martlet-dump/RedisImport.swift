@@ -5,7 +5,7 @@ internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
 
-/// Imports one database of Redis' RDB or AOF files.
+/// Imports Redis' RDB or AOF files.
 ///
 /// The keys of an RDB file are independent overwrites, which can be retried and resumed. An AOF is
 /// replayed from its start in every run, and each key is deleted before its first command. So no
@@ -13,44 +13,57 @@ internal import MartletRDB
 struct RedisImport {
     private static let tooLarge = "larger than 'value-max' or another size limit"
 
-    private let client: Martlet
+    private let databases: Databases
     private let options: Options
     private let limits: ServerLimits
     private let files: RedisFiles
     /// Nil for a pipe, which can be read only once.
     private let survey: RedisSurvey?
     private var writes: OrderedWrites
-    private var expiry = DeferredExpiry()
-    /// Hashes of the keys that the replay of an AOF has replaced.
+    /// By the cluster's database.
+    private var expiries = Array(repeating: DeferredExpiry(), count: Databases.countMax)
+    /// The number of the current item, from 1.
+    private var count = 0
+    /// Hashes of the keys that the replay of an AOF has replaced, plus their databases.
     private var replaced: Set<UInt64> = []
     private var hasCommands: Bool
     /// Whether anything has been handed to `writes`.
     private(set) var hasWritten = false
 
     /// - Parameter first: the first file, if it is open already.
-    init(client: Martlet, options: Options, paths: [String], first: DumpInput?) async throws {
-        self.client = client
+    init(databases: Databases, options: Options, paths: [String], first: DumpInput?) async throws {
+        self.databases = databases
         self.options = options
-        limits = try await ServerLimits(of: client)
+        limits = try await ServerLimits(of: databases.client)
         let isRereadable = first == nil || !options.isStream && FileSystem.isRegularFile(paths[0])
-        survey = isRereadable ? try RedisSurvey(paths, database: options.database ?? 0) : nil
+        survey =
+            isRereadable
+            ? try RedisSurvey(paths) { options.destination(of: $0, among: databases.count) != nil }
+            : nil
         files = try RedisFiles(
             paths, first: first, valueSizeMax: limits.valueSizeMax,
             commandSizeMax: limits.commandSizeMax)
-        writes = OrderedWrites(client: client)
+        writes = OrderedWrites(databases)
         hasCommands = survey?.hasCommands ?? false
     }
 
-    private var database: UInt64 { options.database ?? 0 }
+    private func destination(of source: UInt64) -> Int? {
+        options.destination(of: source, among: databases.count)
+    }
+
+    /// Whether a later flush makes the current item irrelevant for the file's database.
+    private func isFlushed(_ source: UInt64) -> Bool {
+        survey?.isFlushed(item: count, in: source) ?? false
+    }
 
     /// Whether commands are replayed, or may follow in a pipe.
     var isAOF: Bool { hasCommands || survey == nil && files.hasAOFBase }
 
-    var hasShiftedExpiry: Bool { !expiry.isEmpty }
+    var hasShiftedExpiry: Bool { !expiries.allSatisfy(\.isEmpty) }
 
-    mutating func run(cluster: String, _ progress: inout Progress) async throws {
+    mutating func run(_ progress: inout Progress) async throws {
         // The mark is this identity and the number of items that are done.
-        let identity = "\(cluster) \(database) \(survey?.digest ?? 0) "
+        let identity = "\(databases.clusterID) \(survey?.digest ?? 0)\(options.selection): "
         let markPath = survey == nil || isAOF ? nil : options.markPath
         var doneCount = 0
         if options.resumes, let mark = markPath.flatMap({ try? FileSystem.readText($0) }) {
@@ -59,22 +72,24 @@ struct RedisImport {
             }
             doneCount = count
         }
-        var (count, hasKeys) = (0, false)
+        var hasKeys = false
         while let item = try files.next() {
             count += 1
             progress.percent = survey.map { count * 100 / max($0.itemCount, count) }
-            let isFlushed = count <= survey?.flushedCount ?? 0
             switch item {
             case .key(let key):
                 hasKeys = true
-                guard !isFlushed || key.database != database,
-                    let write = write(for: key, &progress)
-                else { continue }
+                guard !isFlushed(key.database) else { continue }
+                guard let database = destination(of: key.database) else {
+                    noteOtherDatabase("key in database \(key.database)", key.name, &progress)
+                    continue
+                }
+                guard let write = write(for: key, in: database, &progress) else { continue }
                 guard count > doneCount else {
                     progress.note(write.tally)
                     continue
                 }
-                try await send(write, isOverwrite: true, &progress)
+                try await send(write, to: database, isOverwrite: true, &progress)
                 // The mark stays before a rejected key, so that a resumed run reports that too.
                 if let markPath, writes.isEmpty, !writes.hasRejections {
                     let mark = identity + String(count)
@@ -86,23 +101,22 @@ struct RedisImport {
                     throw Failure.failed("commands follow the RDB data: import it from a file")
                 }
                 hasCommands = true
-                try await replay(command, isFlushed: isFlushed, &progress)
+                try await replay(command, &progress)
             case .unsupported(let kind, let name): progress.omissions.note(kind, name: name)
             }
         }
         try await writes.flush(&progress)
-        try await expiry.finish(with: client)
+        for (database, expiry) in expiries.enumerated() where !expiry.isEmpty {
+            try await expiry.finish(with: databases.client(of: database))
+        }
         if let markPath { try? FileSystem.removeFile(markPath) }
     }
 
     // MARK: Keys
 
-    private mutating func write(for key: RDBKey, _ progress: inout Progress) -> OrderedWrites.Write?
+    private mutating func write(for key: RDBKey, in database: Int, _ progress: inout Progress)
+        -> OrderedWrites.Write?
     {
-        guard key.database == database else {
-            noteOtherDatabase("key in database \(key.database)", key.name, &progress)
-            return nil
-        }
         let nowMs = isAOF ? 0 : SystemClock.wallMs()
         guard key.deadlineMs ?? .max > nowMs else {
             progress.expiredKeys += 1
@@ -119,8 +133,8 @@ struct RedisImport {
             }
             var deadlineMs = key.deadlineMs
             if isAOF {
-                value = expiry.shiftFields(of: value, key: key.name)
-                deadlineMs = deadlineMs.map { expiry.shift($0, of: key.name) }
+                value = expiries[database].shiftFields(of: value, key: key.name)
+                deadlineMs = deadlineMs.map { expiries[database].shift($0, of: key.name) }
             }
             let write = OrderedWrites.Write(
                 arguments: value.command(writing: key.name, deadlineMs: deadlineMs),
@@ -133,63 +147,93 @@ struct RedisImport {
 
     private func noteOtherDatabase(_ reason: String, _ name: [UInt8], _ progress: inout Progress) {
         let isChosen = options.database != nil
-        progress.omissions.note(
-            reason + (isChosen ? "" : " (see --database)"), name: name, isIntended: isChosen)
+        let advice = databases.count > 1 ? " (see --database)" : " (finalize the upgrade first)"
+        progress.omissions.note(reason + (isChosen ? "" : advice), name: name, isIntended: isChosen)
     }
 
     /// - Parameter isOverwrite: whether its result is independent of what the keys held.
     private mutating func send(
-        _ write: OrderedWrites.Write, isOverwrite: Bool, _ progress: inout Progress
+        _ write: OrderedWrites.Write, to database: Int, isOverwrite: Bool,
+        _ progress: inout Progress
     ) async throws {
         hasWritten = true
         writes.areIdempotent = !isAOF
+        try await writes.select(database, databases, &progress)
         if isAOF {
-            for key in write.keys where replaced.insert(xxh3(key)).inserted && !isOverwrite {
+            for key in write.keys where isFirstUse(of: key, in: database) && !isOverwrite {
                 try await writes.append(.deleting(key), &progress)
             }
         }
         try await writes.append(write, &progress)
     }
 
+    private mutating func isFirstUse(of key: [UInt8], in database: Int) -> Bool {
+        replaced.insert(xxh3(key) &+ UInt64(database)).inserted
+    }
+
     // MARK: Commands
 
-    /// - Parameter isFlushed: whether it is the last flush of the database, or precedes that.
-    private mutating func replay(
-        _ command: AOFCommand, isFlushed: Bool, _ progress: inout Progress
-    ) async throws {
+    private mutating func replay(_ command: AOFCommand, _ progress: inout Progress) async throws {
         let (name, subject) = (command.name, command.arguments.dropFirst().first ?? [])
         if ["flushall", "flushdb", "swapdb"].contains(name) {
-            // A flush is never sent: the cluster may have keys that are not from this file.
-            guard !isFlushed else { return }
-            if command.swaps(database) { throw RedisSurvey.swapFailure }
-            guard !hasWritten || !command.flushes(database) else {
+            // A flush is never sent: the cluster may have keys that are not from this file. The
+            // survey has dealt with these commands, if there is one.
+            guard survey == nil else { return }
+            if command.swappedDatabases.contains(where: { destination(of: $0) != nil }) {
+                throw RedisSurvey.swapFailure
+            }
+            let isOwn = name == "flushdb" && destination(of: command.database) != nil
+            guard !hasWritten || name != "flushall" && !isOwn else {
                 throw Failure.failed("the AOF contains \(name.uppercased()): import it from a file")
             }
         } else if name == "function" {
             progress.omissions.note("unsupported command FUNCTION", name: subject)
-        } else if command.database != database {
-            if command.destinationDatabase == database {
-                guard !isFlushed else { return }
-                progress.omissions.note("\(name.uppercased()) from another database", name: subject)
-            } else {
-                noteOtherDatabase("command in database \(command.database)", subject, &progress)
+        } else if let other = command.destinationDatabase, other != command.database {
+            try await replayTransfer(command, to: other, subject: subject, &progress)
+        } else if !isFlushed(command.database) {
+            guard let database = destination(of: command.database) else {
+                let reason = "command in database \(command.database)"
+                return noteOtherDatabase(reason, subject, &progress)
             }
-        } else if let other = command.destinationDatabase, other != database {
-            noteOtherDatabase("key in database \(other)", subject, &progress)
-            guard name == "move", !isFlushed else { return }
-            try await send(.deleting(subject), isOverwrite: true, &progress)
-        } else if !isFlushed {
-            try await replayOnKeys(command, subject: subject, &progress)
+            try await replayOnKeys(command, in: database, subject: subject, &progress)
         }
     }
 
+    /// A `MOVE` or a `COPY` to another database of the file.
+    private mutating func replayTransfer(
+        _ command: AOFCommand, to other: UInt64, subject: [UInt8], _ progress: inout Progress
+    ) async throws {
+        let source = isFlushed(command.database) ? nil : destination(of: command.database)
+        guard let target = destination(of: other), !isFlushed(other) else {
+            if !isFlushed(other) {
+                noteOtherDatabase("key in database \(other)", subject, &progress)
+            }
+            guard let source, command.name == "move" else { return }
+            return try await send(.deleting(subject), to: source, isOverwrite: true, &progress)
+        }
+        let write = OrderedWrites.Write(
+            arguments: command.arguments, keys: [subject], tally: .command)
+        guard let source, !command.isTooLarge, limits.accepts(write) else {
+            let reason = "\(command.name.uppercased()) from another database"
+            return progress.omissions.note(reason, name: subject)
+        }
+        // Both databases are imported, so they keep their numbers.
+        let key = command.name == "move" ? subject : command.arguments[2]
+        if isFirstUse(of: key, in: target) {
+            try await send(.deleting(key), to: target, isOverwrite: true, &progress)
+        }
+        let origin = expiries[source]
+        expiries[target].note(key, copiedFrom: subject, in: origin)
+        try await send(write, to: source, isOverwrite: false, &progress)
+    }
+
     private mutating func replayOnKeys(
-        _ original: AOFCommand, subject: [UInt8], _ progress: inout Progress
+        _ original: AOFCommand, in database: Int, subject: [UInt8], _ progress: inout Progress
     ) async throws {
         var command = original
         let name = command.name
         if command.destinationDatabase != nil, name == "copy" {
-            // Whichever database is imported becomes database 0.
+            // It names its own database, which may be imported into another.
             let replaces = command.arguments.indices.dropFirst(3).contains {
                 command.keyword(at: $0) == "replace"
             }
@@ -211,10 +255,10 @@ struct RedisImport {
         guard limits.accepts(write) else {
             return progress.omissions.note(Self.tooLarge, name: subject)
         }
-        expiry.shift(&command, valueSizeMax: limits.valueSizeMax)
+        expiries[database].shift(&command, valueSizeMax: limits.valueSizeMax)
         write.arguments = command.arguments
         let isOverwrite =
             name == "del" || name == "unlink" || name == "set" && command.arguments.count == 3
-        try await send(write, isOverwrite: isOverwrite, &progress)
+        try await send(write, to: database, isOverwrite: isOverwrite, &progress)
     }
 }

@@ -183,7 +183,7 @@ final class FixedBackend: AdminBackend {
         return report
     }
 
-    func explain(key: [UInt8]) throws(AdminError) -> KeyReport {
+    func explain(key: [UInt8], in _: Database) throws(AdminError) -> KeyReport {
         try check()
         guard key.count <= 100 else { throw .refused("a key has at most 100 bytes") }
         let object = KeyReport.Replica.Object(

@@ -75,10 +75,11 @@ extension ClusterScenarios.MigrationScenarios {
 
     @Test func `every type goes from an RDB file through a dump and back to Redis`() throws {
         let (folder, cluster) = (try TemporaryFolder(), try Cluster(nodes: 3))
-        let redis = try Redis(in: folder)
+        let redis = try Redis(in: folder, "--databases", "17")
         try redis.addAllTypes()
+        try redis.run("SELECT 1", "SET string other", "SELECT 15", "SADD set c", "SELECT 0")
         let expected = try redis.digest()
-        try redis.run("XADD events * a b", "SELECT 1", "SET string other", "SAVE")
+        try redis.run("XADD events * a b", "SELECT 16", "SET string far", "SAVE")
         try cluster[0].call("HSET", "hash", "stale", "1")
 
         let cut = try shell("head -c -3 dump.rdb >cut; dump import cut", in: folder, cluster[0])
@@ -87,9 +88,9 @@ extension ClusterScenarios.MigrationScenarios {
 
         let run = try shell("gzip <dump.rdb | dump import -", in: folder, cluster[0])
         #expect(run.ending == .exited(3), "\(run.errors)")
-        #expect(run.output.hasPrefix("Partial: 7 keys"), "\(run.output)")
+        #expect(run.output.hasPrefix("Partial: 9 keys"), "\(run.output)")
         #expect(run.output.contains("Skipped 1: stream: 'events'"))
-        #expect(run.output.contains("Skipped 1: key in database 1 (see --database): 'string'"))
+        #expect(run.output.contains("Skipped 1: key in database 16 (see --database): 'string'"))
 
         // After the flush the records cannot be kept, and the keys are written anew.
         let other = try Server.alone(["flush": "yes"])
@@ -99,8 +100,10 @@ extension ClusterScenarios.MigrationScenarios {
             #expect(try digest(of: other) == expected)
             try other.call("FLUSHALL")
         }
-        #expect(try shell("dump import --database 1 dump.rdb", in: folder, other).isSuccess)
-        #expect(try other.call("MGET", "string", "hll") == .array([.bulk("other"), .null]))
+        for (options, value) in [("16 --into 0 dump.rdb", "far"), ("1 --into 0 own", "other")] {
+            #expect(try shell("dump import --database \(options)", in: folder, other).isSuccess)
+            #expect(try other.call("MGET", "string", "hll") == .array([.bulk(value), .null]))
+        }
     }
 
     @Test(arguments: ["yes", "no"])
@@ -147,19 +150,44 @@ extension ClusterScenarios.MigrationScenarios {
         #expect(lossy.ending == .exited(3) && lossy.output.contains("hash field expiries"))
     }
 
+    @Test func `an export of several databases resumes only as it was started`() throws {
+        let (source, target) = (try Server.alone(), try Server.alone())
+        for database in ["0", "3", "9"] {
+            let writes = (0..<700).map { ["SET", "key:\($0)", database] }
+            _ = try source.connect().pipeline([["SELECT", database]] + writes)
+        }
+        func dump(_ line: String, _ node: Server) throws -> Run {
+            try shell(line, in: source.folder, node)
+        }
+        let halve = "truncate -s $(($(stat -c %s all) / 2)) all; truncate -s -9 one"
+        #expect(
+            try dump("dump export all && dump export --database 3 one && \(halve)", source)
+                .isSuccess)
+        #expect(try dump("dump export --resume one", source).errors.contains("--database 3"))
+        #expect(try !dump("dump export --resume --database 3 all", source).isSuccess)
+        #expect(try dump("dump export --resume all", source).output.hasPrefix("Done: 2100 keys"))
+        #expect(try dump("dump import all", target).isSuccess)
+        let replies = try target.connect().pipeline([
+            ["SELECT", "9"], ["KEYS", "*"], ["GET", "key:1"],
+        ])
+        #expect(replies[1].items?.count == 700 && replies[2] == .bulk("9"))
+    }
+
     @Test func `an AOF changes only the keys that it names, and reports what it cannot`() throws {
         let node = try Server.alone(["flush": "yes"])
         try node.call("SET", "own", "1")
         try writeAOF(
             [
                 "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "XADD s 1-1 a b", "SHUTDOWN",
-                "SET moved 1", "MOVE moved 1", "SELECT 1", "SET a other", "FLUSHDB", "SELECT 0",
+                "SET moved 1", "MOVE moved 1", "SELECT 1", "SET a other", "FLUSHDB", "SELECT 20",
+                "SET far 1",
+                "SELECT 2", "SET back 2 PXAT 4102444800123", "MOVE back 0", "SELECT 0",
                 "MULTI", "DEL a",
             ], to: node.folder.path("log"))
         let run = try shell("dump import log", in: node.folder, node)
         #expect(run.ending == .exited(3), "\(run.errors)")
         for reason in [
-            "INCR rejected with ERR", "command XADD: 's'", "command SHUTDOWN", "in database 1",
+            "INCR rejected with ERR", "command XADD: 's'", "command SHUTDOWN", "in database 20",
             "incomplete command",
         ] {
             #expect(run.output.contains(reason), "\(run.output)")
@@ -167,6 +195,8 @@ extension ClusterScenarios.MigrationScenarios {
         #expect(
             try node.call("MGET", "own", "flushed", "a", "moved")
                 == .array([.bulk("1"), .null, .bulk("x"), .null]))
+        #expect(try node.call("PEXPIRETIME", "back") == .integer(4_102_444_800_123))
+        #expect(try node.call("INFO", "keyspace").text?.contains(/db[12]:/) == false)
     }
 
     @Test(arguments: ["no", "yes"])

@@ -6,7 +6,8 @@ import Testing
 
 /// Adding up what members tell of their keys.
 @Suite struct CountRoundTests {
-    private let third = KeyCount(counted: 10, partitionsCounted: 20, partitionsHeld: 20)
+    private let third = KeyCount(
+        tallies: [.init(counted: 10)], partitionsCounted: 20, partitionsHeld: 20)
     private let others = [NodeNumber(rawValue: 2), NodeNumber(rawValue: 3)]
 
     @Test func `each member counts once, and all are waited for`() {
@@ -15,7 +16,7 @@ import Testing
         round.noteAnswer(third.reply, from: others[0])
         #expect(round.total == nil)
         round.noteAnswer(third.reply, from: others[1])
-        #expect(round.total?.counted == 30)
+        #expect(round.total?.total.counted == 30)
     }
 
     @Test func `who is silent, or says something else, is taken for like the others`() {

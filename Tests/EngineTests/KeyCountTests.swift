@@ -1,3 +1,5 @@
+import MartletPlacement
+import MartletRESP
 import Testing
 
 @testable import MartletEngine
@@ -5,7 +7,9 @@ import Testing
 @Suite struct KeyCountTests {
     private func count(_ counted: Int, change: Int, of held: Int, seen: Int) -> KeyCount {
         KeyCount(
-            counted: counted, expiring: counted / 2, leftMs: counted * 50, change: change,
+            tallies: [
+                .init(counted: counted, expiring: counted / 2, leftMs: counted * 50, change: change)
+            ],
             partitionsCounted: seen, partitionsHeld: held)
     }
 
@@ -20,13 +24,32 @@ import Testing
         let keys = count(10, change: 1, of: 32, seen: 32)
         #expect(KeyCount(keys.reply) == keys)
         var wrong = keys
-        wrong.expired = .min
+        wrong.tallies[0].expired = .min
         #expect(KeyCount(wrong.reply) == nil)
+    }
+
+    @Test func `TTLs that were set since startup are not extrapolated`() {
+        let keys = KeyCount(
+            tallies: [.init(expiring: 3, change: 5)], partitionsCounted: 16, partitionsHeld: 64)
+        #expect(keys.estimate(partitions: 64).expiring == 3)
+        #expect(count(100, change: 0, of: 64, seen: 16).estimate(partitions: 64).expiring == 200)
+    }
+
+    @Test func `databases are counted apart, and database 0 alone as in the last release`() {
+        var keys = count(10, change: 1, of: 32, seen: 32)
+        #expect(keys.reply == .array([10, 0, 5, 500, 1, 32, 32].map(Reply.integer)))
+        var other = count(20, change: 0, of: 32, seen: 32)
+        other.add(KeyCount.Tally(counted: 7), at: 2)
+        #expect(KeyCount(other.reply) == other)
+        keys.add(other)
+        let live = [0, 1, 2, 3].map { keys.estimate(partitions: 64, in: Database($0)).live }
+        #expect(live == [31, 0, 7, 0])
+        #expect(keys.estimate(partitions: 64).live == 38)
     }
 
     @Test func `what has expired is not counted`() {
         var keys = count(100, change: 10, of: 64, seen: 64)
-        keys.expired = 7
+        keys.tallies[0].expired = 7
         #expect(keys.estimate(partitions: 64).live == 103)
     }
 

@@ -62,6 +62,19 @@ import Testing
         #expect(value == [7])
     }
 
+    @Test(arguments: [(100_000, 1_000_000), (500_000, 560_000)] as [(UInt64, UInt64)])
+    mutating func `the timestamp bound survives a step back of up to twice the drift bound`(
+        backMs: UInt64, boundMs: UInt64
+    ) {
+        context.now.wallMs = 1_000_000
+        _ = context.clock.nextStamp(after: .zero, context.now)
+        store.finishBatch(adding: { _ in }, &context)
+        context.now.wallMs -= backMs
+        _ = context.clock.nextStamp(after: .zero, context.now)
+        store.finishBatch(adding: { _ in }, &context)
+        #expect(store.latestStampMs(context) == boundMs)
+    }
+
     @Test mutating func `changes reach the batch, the tree and whoever watches`() throws {
         _ = wait(1)
         guard case .loaded(let handle) = store.finishLoad(1, .value(nil), &context)?.outcome else {

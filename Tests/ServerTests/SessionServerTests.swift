@@ -47,7 +47,7 @@ extension ProcessTests {
             #expect(
                 info.contains("redis_mode:cluster\r\n") && info.contains("cluster_enabled:1\r\n"))
             #expect(try client.run("HELLO")["mode"] == .bulk("cluster"))
-            #expect(try client.run("SELECT", "1").text?.hasPrefix("ERR") == true)
+            #expect(try client.run("SELECT", "16").text?.hasPrefix("ERR") == true)
         }
 
         @Test func `counters of errors and commands start anew with RESETSTAT`() throws {

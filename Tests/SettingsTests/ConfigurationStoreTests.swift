@@ -33,7 +33,7 @@ import Testing
         #expect(values["save"] == "")
         #expect(values["appendonly"] == "yes")
         #expect(values["appendfsync"] == "always")
-        #expect(values["databases"] == "1")
+        #expect(values["databases"] == "16")
         #expect(values["port"] == "7379")
         #expect(values["timeout"] == "0")
         #expect(values["proto-max-bulk-len"] == "16777216")

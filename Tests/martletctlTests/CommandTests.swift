@@ -445,8 +445,8 @@ import Testing
         arguments: [
             ([], "no command given"), (["frob"], "unknown command 'frob'"),
             (["status", "x"], "usage: martletctl status"),
-            (["explain"], "usage: martletctl explain KEY"),
-            (["explain", "a", "b"], "usage: martletctl explain KEY"),
+            (["explain"], "usage: martletctl explain KEY [DATABASE]"),
+            (["explain", "a", "b"], "DATABASE must be a number, not 'b'"),
             (
                 ["config"],
                 "usage: martletctl config get [PATTERN] | set [--all] NAME VALUE | rewrite [--all]"

@@ -21,7 +21,7 @@ OPTIONS = {
     "getex": "EX PX EXAT PXAT PERSIST",
     "expire": "NX XX GT LT", "pexpire": "NX XX GT LT",
     "expireat": "NX XX GT LT", "pexpireat": "NX XX GT LT",
-    "copy": "REPLACE DB 0", "restore": "REPLACE ABSTTL IDLETIME FREQ",
+    "copy": "REPLACE DB 0 1", "move": "0 1 15", "restore": "REPLACE ABSTTL IDLETIME FREQ",
     "zadd": "NX XX GT LT CH INCR 1 inf", "zrandmember": "WITHSCORES", "zscan": "MATCH COUNT *",
     "zrange": "BYSCORE BYLEX REV LIMIT WITHSCORES 0 -1 (1 - + [a",
     "zrangestore": "BYSCORE BYLEX REV LIMIT 0 -1 (1 - + [a",

@@ -32,7 +32,7 @@ enum CallCommand {
             if let seen = options.after, request.operation.engineOperation == .dynamoGet,
                 options.token == nil
             {
-                return .plan(MultiKeyPlan(try CausalRead(request, after: seen)))
+                return .plan(MultiKeyPlan(CausalRead(request, after: seen)))
             }
             if options.after == nil, options.token == nil { return .key(request) }
             plan = MultiKeyPlan(SingleRequest(request: request))

@@ -10,23 +10,30 @@ internal import MartletRESP
 /// What all primaries together do not know was purged or flushed, so their answer always counts.
 struct CausalRead: MultiKeyCommand {
     private var request: KeyRequest
-    private let seen: CausalContext
+    private let token: [UInt8]
+    private var database = Database.zero
+    private var seen = CausalContext()
     /// The last is tried first.
     private var wider: [Quorum] = [.all, .quorum]
 
-    init(_ request: KeyRequest, after token: [UInt8]) throws(CommandFailure) {
+    init(_ request: KeyRequest, after token: [UInt8]) {
         self.request = request
-        do {
-            seen = try ContextToken.decode(token, of: request.key).context
-        } catch {
-            throw CommandFailure(error.text)
-        }
+        self.token = token
     }
 
     var runsAlone: Bool { false }
 
+    mutating func select(_ database: Database) { self.database = database }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        guard let reply = replies.first else { return .requests([request]) }
+        guard let reply = replies.first else {
+            do {
+                seen = try context(of: token)
+            } catch {
+                return .finished(.error(error.text))
+            }
+            return .requests([request])
+        }
         guard !includesSeen(reply), let quorum = wider.popLast() else { return .finished(reply) }
         var consistency = request.consistency ?? ConsistencyOverride()
         consistency.quorums.r = quorum
@@ -37,8 +44,12 @@ struct CausalRead: MultiKeyCommand {
 
     private func includesSeen(_ reply: Reply) -> Bool {
         guard case .array(let parts) = reply, case .bulk(let token) = parts.first,
-            let found = try? ContextToken.decode(token, of: request.key)
+            let found = try? context(of: token)
         else { return false }
-        return found.context.includes(seen)
+        return found.includes(seen)
+    }
+
+    private func context(of token: [UInt8]) throws(ContextToken.Failure) -> CausalContext {
+        try ContextToken.decode(token, of: request.key, database: database.number).context
     }
 }

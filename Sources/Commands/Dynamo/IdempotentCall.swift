@@ -77,6 +77,9 @@ struct IdempotentCall: MultiKeyCommand {
     var outlivesClient: Bool { plan.outlivesClient }
     /// The claim must be withdrawn after an error.
     var handlesErrors: Bool { true }
+    var namesDatabase: Bool { plan.namesDatabase }
+
+    mutating func select(_ database: Database) { plan.select(database) }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {

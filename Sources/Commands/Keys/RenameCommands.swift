@@ -1,6 +1,7 @@
+internal import MartletPlacement
 internal import MartletRESP
 
-/// Commands that move or copy a value to another key.
+/// Commands that move or copy a value to another key or database.
 enum RenameCommands {
     static let all: [CommandSpec] = [
         CommandSpec(
@@ -39,6 +40,15 @@ enum RenameCommands {
                 """,
             summary: "Copy a key",
             run: .plan(KeyCopy.init(copy:))),
+        CommandSpec(
+            "move", arity: 3, group: .generic, since: "1.0.0",
+            flags: [.write, .fast],
+            categories: [.keyspace, .write, .fast],
+            keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .access, .update])],
+            complexity: "O(1)",
+            summary: "Move a key to another database",
+            needsCollections: true,
+            run: .plan(KeyCopy.init(move:))),
     ]
 }
 
@@ -47,7 +57,7 @@ enum RenameCommands {
 /// The destination is written before the source is deleted, and the source is deleted only if it
 /// has not changed. So a failure or a race may leave both keys, but never neither.
 private struct KeyCopy: MultiKeyCommand {
-    private enum Command: Sendable { case rename, renameIfAbsent, copy }
+    private enum Command: Sendable { case rename, renameIfAbsent, copy, move }
 
     private enum Stage: Sendable {
         case new, reading, deleting
@@ -57,54 +67,59 @@ private struct KeyCopy: MultiKeyCommand {
     private let command: Command
     private let source: [UInt8]
     private let destination: [UInt8]
-    private let replaces: Bool
+    private var replaces: Bool
+    private var database = Database.zero
+    /// Nil for the source's.
+    private var destinationDatabase: Database?
     private var stage = Stage.new
 
-    private init(_ command: Command, _ arguments: any RequestArguments, replaces: Bool) {
+    private init(_ command: Command, _ arguments: any RequestArguments) {
         self.command = command
         source = arguments.argument(1)
-        destination = arguments.argument(2)
-        self.replaces = replaces
+        destination = command == .move ? source : arguments.argument(2)
+        replaces = command == .rename
     }
 
-    init(rename arguments: any RequestArguments) { self.init(.rename, arguments, replaces: true) }
+    init(rename arguments: any RequestArguments) { self.init(.rename, arguments) }
 
-    init(renameIfAbsent arguments: any RequestArguments) {
-        self.init(.renameIfAbsent, arguments, replaces: false)
+    init(renameIfAbsent arguments: any RequestArguments) { self.init(.renameIfAbsent, arguments) }
+
+    init(move arguments: any RequestArguments) throws(CommandFailure) {
+        self.init(.move, arguments)
+        destinationDatabase = try Database(argument: arguments.argument(2))
     }
 
     init(copy arguments: any RequestArguments) throws(CommandFailure) {
-        self.init(.copy, arguments, replaces: try Self.parseCopyOptions(arguments))
-        if source == destination {
-            throw CommandFailure("ERR source and destination objects are the same")
-        }
-    }
-
-    /// Returns whether the destination may be overwritten.
-    private static func parseCopyOptions(
-        _ arguments: any RequestArguments
-    ) throws(CommandFailure) -> Bool {
-        var replaces = false
+        self.init(.copy, arguments)
         var index = 3
         while index < arguments.argumentCount {
             switch arguments.keyword(index) {
             case .replace: replaces = true
             case .db where index + 1 < arguments.argumentCount:
                 index += 1
-                let database = try arguments.requiredInteger(index)
-                guard database.magnitude <= Int32.max else { throw .notAnInteger }
-                // There is one database, as in a Redis cluster.
-                guard database == 0 else { throw CommandFailure("ERR DB index is out of range") }
+                destinationDatabase = try Database(argument: arguments.argument(index))
             default: throw .syntax
             }
             index += 1
         }
-        return replaces
+    }
+
+    var namesDatabase: Bool { destinationDatabase ?? .zero != .zero }
+
+    mutating func select(_ database: Database) { self.database = database }
+
+    private var isRename: Bool { command == .rename || command == .renameIfAbsent }
+
+    private var isSameKey: Bool {
+        source == destination && destinationDatabase ?? database == database
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {
         case .new:
+            guard isRename || !isSameKey else {
+                return .finished(.error("ERR source and destination objects are the same"))
+            }
             stage = .reading
             return .each([source], Operation("martlet.read"))
         case .reading: return writeDestination(replies[0])
@@ -119,12 +134,13 @@ private struct KeyCopy: MultiKeyCommand {
 
     private mutating func writeDestination(_ entry: Reply) -> MultiKeyPlan.Step {
         guard let snapshot = ValueTransfer.Snapshot(entry) else {
-            return .finished(command == .copy ? .integer(0) : .error("ERR no such key"))
+            return .finished(isRename ? .error("ERR no such key") : .integer(0))
         }
-        if source == destination {
-            return .finished(command == .rename ? .ok : .integer(0))
-        }
+        if isSameKey { return .finished(command == .rename ? .ok : .integer(0)) }
         stage = .writing(snapshot)
-        return .each([destination], snapshot.write(replacing: replaces))
+        let write = snapshot.write(replacing: replaces)
+        return .requests([
+            KeyRequest(key: destination, operation: write, database: destinationDatabase)
+        ])
     }
 }

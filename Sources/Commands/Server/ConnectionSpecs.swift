@@ -33,7 +33,8 @@ enum ConnectionSpecs {
             flags: [.loading, .stale, .fast],
             categories: [.fast, .connection],
             complexity: "O(1)",
-            summary: "Change the selected database for the current connection"),
+            summary: "Change the selected database for the current connection",
+            run: .sessionAlone),
         CommandSpec(
             "client", arity: -2, group: .connection, since: "2.4.0",
             flags: [],

@@ -198,7 +198,7 @@ struct ReplicaStore: Sendable {
                 context.counters.expirations += 1
             }
             vnodes.note(
-                cache[handle].key.position, context.routing.partitioning, from: before, to: after,
+                cache[handle].key, context.routing.partitioning, from: before, to: after,
                 nowMs: context.now.wallMs, trees.whole)
         }
         let (name, position, old, new) = cache.look(handle) { cached in
@@ -429,7 +429,7 @@ struct ReplicaStore: Sendable {
         trees.note(key.position, name, from: digest, to: .none)
         let (before, after) = cache.look(handle) { $0.noteLifetime() }
         vnodes.note(
-            key.position, context.routing.partitioning, from: before, to: after,
+            key, context.routing.partitioning, from: before, to: after,
             nowMs: context.now.wallMs, trees.whole)
         cache.resize(handle, writtenBatch: evictableBatch(&context))
         context.write(.delete(.objects, key: name))
@@ -535,8 +535,7 @@ struct ReplicaStore: Sendable {
     mutating func dropAll(_ context: inout ShardContext) {
         emptyCache()
         emptyTrees()
-        vnodes.dropAll(
-            context.routing.partitioning, batch: context.batches.open, nowMs: context.now.wallMs)
+        vnodes.dropAll(context.routing.partitioning, batch: context.batches.open)
     }
 
     private mutating func emptyCache() {
@@ -551,10 +550,9 @@ struct ReplicaStore: Sendable {
 
     /// Resets the trees and counts of partitions whose records are deleted in this batch.
     mutating func forget(_ partitions: [PartitionID], _ context: inout ShardContext) {
-        let (partitioning, nowMs) = (context.routing.partitioning, context.now.wallMs)
         for partition in partitions {
             trees.each { $0.drop(partition) }
-            vnodes.drop(partition, partitioning, batch: context.batches.open, nowMs: nowMs)
+            vnodes.drop(partition, context.routing.partitioning, batch: context.batches.open)
         }
         context.batches.noteStore()
     }
@@ -581,9 +579,7 @@ struct ReplicaStore: Sendable {
         adding add: (WriteBatch.Change) -> Void, _ context: inout ShardContext
     ) {
         logTrees(adding: add, batch: context.batches.open)
-        if context.clock.isSound {
-            highWaterMark.settle(limit: context.clock.stampLimit(context.now))
-        }
+        if context.clock.isSound { highWaterMark.settle(context.clock, context.now) }
         let latestMs = context.clock.latestStamp(context.now).wallMs
         if let change = highWaterMark.change(covering: latestMs, context.settings) { add(change) }
     }
@@ -596,7 +592,7 @@ struct ReplicaStore: Sendable {
     /// No timestamp that this shard has issued or accepted is later, nor is the last flush.
     func latestStampMs(_ context: ShardContext) -> UInt64 {
         if injected(.watermarkFollowsClock) { return context.now.wallMs }
-        let earlierMs = highWaterMark.earlierMs(limit: context.clock.stampLimit(context.now))
-        return max(context.clock.latestStamp(context.now).wallMs, earlierMs)
+        let storedMs = highWaterMark.boundMs(context.clock, context.now)
+        return max(context.clock.latestStamp(context.now).wallMs, storedMs)
     }
 }

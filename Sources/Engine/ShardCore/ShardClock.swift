@@ -20,6 +20,8 @@ struct ShardClock: Sendable {
     @inline(__always)
     mutating func isBehind(_ now: Now) -> Bool { hybrid.isBehind(wallMs: now.wallMs) }
 
+    var driftMsMax: UInt64 { hybrid.driftMsMax }
+
     /// The latest timestamp that may be issued or accepted.
     func stampLimit(_ now: Now) -> Timestamp { hybrid.limit(wallMs: now.wallMs) }
 

@@ -61,6 +61,21 @@ extension Martlet {
         return try await write(words + (isReplacing ? ["REPLACE"] : []), on: key).flag()
     }
 
+    /// Copies a value to a key of another database.
+    @discardableResult
+    public func copy(
+        _ key: Key, to copy: Key, database: Int, isReplacing: Bool = false
+    ) async throws -> Bool {
+        let words = ["COPY", key, copy, "DB", database] as [any StoredValue]
+        return try await write(words + (isReplacing ? ["REPLACE"] : []), on: key).flag()
+    }
+
+    /// Moves a key to another database. Returns false if it does not exist, or exists there.
+    @discardableResult
+    public func move(_ key: Key, toDatabase database: Int) async throws -> Bool {
+        try await write(["MOVE", key, database], on: key).flag()
+    }
+
     public func randomkey() async throws -> Key? {
         try await readAllKeys(["RANDOMKEY"]).value(Key.self)
     }
@@ -123,6 +138,12 @@ extension Martlet {
     /// Deletes everything that was there before, where the nodes' setting `flush` allows it.
     public func flushall() async throws {
         _ = try await write(["FLUSHALL"]).status()
+    }
+
+    /// Deletes the keys of this client's database one by one, which takes longer than `flushall`.
+    /// The nodes must allow it.
+    public func flushdb() async throws {
+        _ = try await write(["FLUSHDB"]).status()
     }
 
     /// Whether some node answers.

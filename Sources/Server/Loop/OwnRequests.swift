@@ -12,14 +12,13 @@ final class OwnRequests {
     private var lastSequence: UInt32 = 0
 
     func start(
-        _ operation: MartletCommands.Operation, on key: [UInt8],
+        _ operation: MartletCommands.Operation, on key: ObjectKey,
         _ consistency: Consistency, _ shard: Shard, done: @escaping (Reply) -> Void
     ) {
         lastSequence &+= 1
         let number = RequestNumber(
             loop: shard.index, session: RequestNumber.ownSession, sequence: lastSequence)
         waiting[lastSequence] = done
-        let key = ObjectKey(key)
         shard.submit(
             Request(
                 origin: .client(number.rawValue), key: key, operation: operation,

@@ -6,6 +6,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletStorage
 internal import Synchronization
 
@@ -69,10 +70,10 @@ extension Shard: KeyHost {
             done: done)
     }
 
-    func look(
-        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+    func run(
+        _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void
     ) {
-        ownRequests.start(probe, on: key, consistency, self, done: done)
+        ownRequests.start(operation, on: key, consistency, self, done: done)
     }
 }

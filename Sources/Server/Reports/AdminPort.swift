@@ -116,7 +116,7 @@ final class StartingNode: AdminBackend {
     func stopBackup() throws(AdminError) -> BackupReport { throw refusal }
     func upgrade() throws(AdminError) -> UpgradeReport { throw refusal }
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport { throw refusal }
-    func explain(key: [UInt8]) throws(AdminError) -> KeyReport { throw refusal }
+    func explain(key: [UInt8], in _: Database) throws(AdminError) -> KeyReport { throw refusal }
     func metrics() throws(AdminError) -> [Metric] { throw refusal }
 
     func setKeyspace(

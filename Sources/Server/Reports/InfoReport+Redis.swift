@@ -94,7 +94,7 @@ extension InfoReport {
     /// Those past their deadlines, whether or not their values are dropped yet.
     private var expiredKeys: Int {
         func count(_ figures: ShardFigures) -> Int {
-            Int(figures.engine.expirations) + figures.keys.expired
+            Int(figures.engine.expirations) + figures.keys.total.expired
         }
         return max(0, count(total) - count(base.figures))
     }
@@ -168,10 +168,12 @@ extension InfoReport {
     }
 
     var keyspace: [Line] {
-        let keys = shard.keyReader.estimate(keys)
-        guard keys.live > 0 else { return [] }
-        let expires = "expires=\(keys.expiring),avg_ttl=\(keys.averageLeftMs)"
-        return [("db0", "keys=\(keys.live),\(expires)")]
+        Database.allCases.compactMap { database in
+            let own = shard.keyReader.estimate(keys, in: database)
+            guard own.live > 0 else { return nil }
+            let expires = "expires=\(own.expiring),avg_ttl=\(own.averageLeftMs)"
+            return ("db\(database)", "keys=\(own.live),\(expires)")
+        }
     }
 
     // MARK: Numbers

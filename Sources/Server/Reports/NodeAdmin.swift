@@ -146,11 +146,11 @@ final class NodeAdmin: AdminBackend {
 
     // MARK: Explain
 
-    func explain(key: [UInt8]) throws(AdminError) -> KeyReport {
+    func explain(key: [UInt8], in database: Database) throws(AdminError) -> KeyReport {
         guard key.count <= KeyRequest.keySizeMax else {
             throw .refused("the key exceeds \(KeyRequest.keySizeMax) bytes")
         }
-        let key = ObjectKey(key)
+        let key = ObjectKey(key, in: database)
         let description = try describe(key)
         let state = services.currentState
         let reachable = state.reachable

@@ -70,7 +70,7 @@ extension Shard {
             ("peak.allocated", max(used, ProcessFacts.residentBytesPeak)),
             ("total.allocated", used),
             ("clients.normal", services.clients.bufferedBytes),
-            ("keys.count", max(0, total.keys.counted + total.keys.change)),
+            ("keys.count", max(0, total.keys.total.counted + total.keys.total.change)),
             ("dataset.bytes", total.cacheBytes),
         ]
         return .map(figures.flatMap { [.bulk($0.0), .integer(Int64($0.1))] })

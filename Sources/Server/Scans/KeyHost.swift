@@ -4,6 +4,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletSettings
 
 /// What reading many keys needs of the shard whose client asks for them.
@@ -27,8 +28,8 @@ protocol KeyHost: AnyObject {
     /// Has another node carry out a command that reads only; nil where there is no answer in time.
     func ask(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void)
-    /// Runs a read of the key at a quorum.
-    func look(
-        at key: [UInt8], by probe: Operation, _ consistency: Consistency,
+    /// Runs a command on the key, like a client's.
+    func run(
+        _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void)
 }

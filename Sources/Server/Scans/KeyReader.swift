@@ -5,6 +5,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletSettings
 
 /// Reads keys in the order of their positions, as a quorum of replicas holds them: this node's own
@@ -113,6 +114,25 @@ final class KeyReader {
         }
     }
 
+    /// Deletes keys concurrently. `done` gets the first error, or nil.
+    func delete(
+        _ keys: [[UInt8]], in database: Database, _ wanted: ConsistencyOverride,
+        done: @escaping (Reply?) -> Void
+    ) {
+        guard !keys.isEmpty else { return done(nil) }
+        let deletion = Operation("DEL")
+        var (left, error): (Int, Reply?) = (keys.count, nil)
+        for key in keys {
+            host.run(
+                deletion, on: ObjectKey(key, in: database), host.rules.resolve(wanted, for: key)
+            ) {
+                if error == nil, $0.isError { error = $0 }
+                left -= 1
+                if left == 0 { done(error) }
+            }
+        }
+    }
+
     /// Whether this node speaks for the partition's keys.
     func leads(_ partition: PartitionID) -> Bool {
         host.topology.placement.isLed(partition, by: host.number) { host.canReach($0) }
@@ -204,11 +224,13 @@ final class KeyReader {
     }
 
     /// How many keys that are, for a client.
-    func estimate(_ count: KeyCount, isGlobal: Bool = false) -> KeyCount.Estimate {
+    func estimate(_ count: KeyCount, in database: Database, isGlobal: Bool = false)
+        -> KeyCount.Estimate
+    {
         let all =
             host.configuration.isClusterMode && !isGlobal
             ? count.partitionsHeld : host.topology.partitioning.count
-        return count.estimate(partitions: all)
+        return count.estimate(partitions: all, in: database)
     }
 
     // MARK: For other nodes

@@ -1,7 +1,9 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletSettings
 
 /// Drives one page of a scan. Lives as long as something is under way for it.
@@ -48,7 +50,8 @@ final class ScanTask {
                     self.apply(.told(ScanAnswer($0), by: node))
                 }
             case .look(let key):
-                host.look(at: key, by: round.scan.probe, host.rules.resolve(wanted, for: key)) {
+                let name = ObjectKey(key, in: round.scan.database)
+                host.run(round.scan.probe, on: name, host.rules.resolve(wanted, for: key)) {
                     self.apply(.looked(at: key, $0))
                 }
             case .end(let answer): done(answer)

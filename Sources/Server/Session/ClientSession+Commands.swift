@@ -40,17 +40,30 @@ extension ClientSession {
         if options.replyMode == .skipThis { options.replyMode = .on }
     }
 
-    /// The error for the command in the parser if it needs collections, which the cluster lacks.
-    /// Members of an earlier release would not know it.
-    func refusalByFeatureLevel(of command: CommandID) -> Reply? {
+    /// The error for the command in the parser if it needs collections or databases, which the
+    /// cluster lacks. Members of an earlier release would not know it.
+    func refusalByFeatureLevel(of command: CommandID, _ invocation: Invocation) -> Reply? {
         let inner =
             command == .dynamoCall ? CommandUse.all(in: input.parser).last?.spec.id : command
-        guard let inner, inner.needsCollections else { return nil }
+        guard let inner, inner.needsCollections else {
+            guard case .plan(let plan) = invocation, plan.namesDatabase else { return nil }
+            return refusalOfDatabases()
+        }
         do throws(TopologyRefusal) {
             try desk.host.topology.require(.collections, for: inner.description.uppercased())
             return nil
         } catch {
             return .error("ERR \(error)")
+        }
+    }
+
+    /// The error for another database than 0, unless the cluster has them.
+    func refusalOfDatabases() -> Reply? {
+        do throws(TopologyRefusal) {
+            try desk.host.topology.require(.databases, for: "any other than 0")
+            return nil
+        } catch {
+            return .error("ERR DB index is out of range: \(error)")
         }
     }
 

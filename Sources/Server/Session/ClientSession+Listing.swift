@@ -1,5 +1,6 @@
 internal import MartletAccessControl
 internal import MartletEssentials
+internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 
@@ -13,7 +14,9 @@ extension ClientSession {
             + " fd=\(stream.descriptor) name=\(info.name)"
         let state = " age=\(ageSeconds) idle=\(idleSeconds) flags=\(flags)"
         let queued = transaction.queued?.commands.count ?? -1
-        let words = " db=0 sub=0 psub=0 ssub=0 multi=\(queued) watch=\(transaction.watches.count)"
+        let words =
+            " db=\(options.database) sub=0 psub=0 ssub=0"
+            + " multi=\(queued) watch=\(transaction.watches.count)"
         let input =
             " qbuf=\(info.inputBytes) qbuf-free=0 argv-mem=\(pending.bytes)"
             + " multi-mem=\(transaction.queued?.memorySize ?? 0) rbs=0 rbp=0"

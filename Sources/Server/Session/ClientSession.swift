@@ -4,6 +4,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletPeerProtocol
+internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
@@ -179,7 +180,9 @@ final class ClientSession {
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
         if access.isScreened, !screen(invocation) { return }
-        if !desk.hasCollections, let command, let refusal = refusalByFeatureLevel(of: command) {
+        if !desk.hasCollections, let command,
+            let refusal = refusalByFeatureLevel(of: command, invocation)
+        {
             return reject(command, refusal)
         }
         if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
@@ -221,7 +224,8 @@ final class ClientSession {
                 .waiting, .request(request), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)
             submit(request, sequence)
-        case .plan(let plan):
+        case .plan(var plan):
+            plan.select(options.database)
             schedule.longCommandStartNs = SystemClock.monotonicNs()
             let progress = PendingReplies.PlanProgress(plan)
             let command = pending.append(
@@ -244,7 +248,7 @@ final class ClientSession {
 
     /// Sends one request to the shard of its key.
     func submit(_ request: KeyRequest, _ sequence: UInt32) {
-        let key = ObjectKey(request.key)
+        let key = ObjectKey(request.key, in: request.database ?? options.database)
         let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
         host.submit(
             Request(

@@ -70,8 +70,10 @@ struct TransactionScript {
     /// Whether all keys, watched ones too, are in one slot, and nothing else is to be done.
     private(set) var isOneSlot = false
 
-    /// - Parameter slotOf: the slot of all keys of a command; nil where it has none, or several.
-    init(count: Int, watched: [UInt16], slotOf: (Int) -> UInt16?) {
+    /// - Parameters:
+    ///   - watched: the slots of the watched keys; nil for a key of another database.
+    ///   - slotOf: the slot of all keys of a command; nil where it has none, or several.
+    init(count: Int, watched: [UInt16?], slotOf: (Int) -> UInt16?) {
         var group: [(slot: UInt16, commands: [Int])] = []
         // Where a slot stands in `group`. Looked up and never iterated.
         var places: [UInt16: Int] = [:]

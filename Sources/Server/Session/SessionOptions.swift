@@ -1,3 +1,4 @@
+internal import MartletPlacement
 internal import MartletRESP
 
 /// What a client has chosen for its connection, and what it has been told about the cluster.
@@ -8,6 +9,8 @@ struct SessionOptions {
     /// Has the protocol version of `HELLO`.
     var encoder = ReplyEncoder(version: .two)
     var replyMode = ReplyMode.on
+    /// Changes only while no command is in flight.
+    var database = Database.zero
     var quorums: SessionQuorums
     /// Nil until `RINGWATCH`.
     var ringWatch: RingWatch?

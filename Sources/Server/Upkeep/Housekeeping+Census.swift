@@ -90,23 +90,26 @@ extension Housekeeping {
 
     private func count(_ positions: ClosedRange<Position>) -> KeyCensus? {
         var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
+        var hasGap = false
         do throws(StorageError) {
             _ = try services.storage.scanReadable(
                 .objects, from: RecordKey.first(at: positions.lowerBound),
                 to: RecordKey.end(of: positions.upperBound), limits: .unlimited,
                 skipped: { _, _, error in
+                    hasGap = true
                     services.noteDamage("the key count skipped corrupt data", error)
                 }
-            ) { _, value in
+            ) { key, value in
                 var record: [UInt8] = []
                 record.append(contentsOf: value)
-                found.add(record)
+                found.add(record, in: RecordKey.database(ofHead: key))
                 return true
             }
         } catch {
             services.log.error("the keys cannot be counted", ["reason": .describing(error)])
             return nil
         }
+        if hasGap { found.noteGap() }
         return found
     }
 

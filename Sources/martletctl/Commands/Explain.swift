@@ -3,7 +3,7 @@ internal import MartletPlatform
 
 extension Subcommand {
     static let explain = Subcommand(
-        name: "explain", synopsis: "explain KEY",
+        name: "explain", synopsis: "explain KEY [DATABASE]",
         summary: "Show a key's replicas and what each one stores.",
         details: """
             Prints the key's slot, position, partition, keyspace and default quorums. Then, for each
@@ -13,12 +13,19 @@ extension Subcommand {
             has no record of the key, 'deleted' that it has a tombstone. Hints are writes that other
             nodes hold for a replica that was unreachable.
 
+            DATABASE is 0 by default.
+
             Put a lone -- before a key that begins with --: martletctl explain -- --json
             """,
         run: { invocation throws(Failure) in
-            let key = try invocation.words(1...1)[0]
+            let words = try invocation.words(1...2)
+            guard words.count == 1 || UInt8(words[1]) != nil else {
+                throw .usage("DATABASE must be a number, not '\(words[1])'")
+            }
+            let database = words.count == 2 ? "&db=" + words[1] : ""
             return try invocation.show(
-                "/v1/explain?key=" + AdminClient.encoded(key), describe: ExplainText.describe)
+                "/v1/explain?key=" + AdminClient.encoded(words[0]) + database,
+                describe: ExplainText.describe)
         })
 }
 

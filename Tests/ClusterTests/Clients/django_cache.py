@@ -11,7 +11,7 @@ from checks import end, equal, true
 def cache_at(port):
     return {
         "BACKEND": "django_redis.cache.RedisCache",
-        "LOCATION": f"redis://127.0.0.1:{port}/0",
+        "LOCATION": f"redis://127.0.0.1:{port}/1",
     }
 
 

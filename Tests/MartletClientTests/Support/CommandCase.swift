@@ -132,6 +132,10 @@ extension CommandCase {
         CommandCase("COPY k l REPLACE", .integer(1), true) {
             try await $0.copy("k", to: "l", isReplacing: true)
         },
+        CommandCase("COPY k l DB 2", .integer(1), true) {
+            try await $0.copy("k", to: "l", database: 2)
+        },
+        CommandCase("MOVE k 2", .integer(1), true) { try await $0.move("k", toDatabase: 2) },
         CommandCase("DGLOBAL RANDOMKEY", .bulk("k"), "k" as Key) { try await $0.randomkey() },
         CommandCase("DGLOBAL KEYS *", .array([.bulk("k")]), ["k"] as [Key]) { try await $0.keys() },
         CommandCase(
@@ -155,6 +159,7 @@ extension CommandCase {
         CommandCase("OBJECT FREQ k", .integer(2), 2) { try await $0.objectFreq("k") },
         CommandCase("DGLOBAL DBSIZE", .integer(2), 2) { try await $0.dbsize() },
         CommandCase("FLUSHALL") { try await $0.flushall() },
+        CommandCase("FLUSHDB") { try await $0.flushdb() },
         CommandCase("PING") { try await $0.ping() },
     ]
 

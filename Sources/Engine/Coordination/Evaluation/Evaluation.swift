@@ -3,6 +3,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletObjects
+internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
@@ -46,7 +47,7 @@ enum Evaluator {
             if object.showsCollection(nowMs: context.now.wallMs) {
                 return .reply(.error(CommandFailure.wrongType.text), isFound: true)
             }
-            let token = ContextToken.encode(object.sighting, of: request.key.bytes)
+            let token = request.key.token(for: object.sighting)
             let values = object.siblings(nowMs: context.now.wallMs).map { Reply.bulk($0) }
             return .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
         case .dynamoExport:
@@ -125,7 +126,8 @@ enum Evaluator {
         }
         let seen: Sighting
         do {
-            seen = try ContextToken.decode(token, of: request.key.bytes)
+            seen = try ContextToken.decode(
+                token, of: request.key.bytes, database: request.key.database.number)
         } catch {
             return .reply(.error(error.text))
         }
@@ -176,7 +178,7 @@ enum Evaluator {
             seen.context.filterExceptions { dot in cached.object.entries.contains { $0.dot == dot }
             }
         }
-        return ContextToken.encode(seen, of: cached.key.bytes)
+        return (cached.isFallback ? cached.key.ofFallback : cached.key).token(for: seen)
     }
 }
 
@@ -189,5 +191,11 @@ extension Object.Excess {
             "ERR the causal context has too many gaps: read the key with DGET and write with its "
                 + "context"
         }
+    }
+}
+
+extension ObjectKey {
+    fileprivate func token(for sighting: Sighting) -> [UInt8] {
+        ContextToken.encode(sighting, of: bytes, database: database.number)
     }
 }

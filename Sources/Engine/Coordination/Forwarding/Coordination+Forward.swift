@@ -107,7 +107,9 @@ extension Coordination {
         let message = PeerMessage.forward(
             id: isSecondTry == true ? number | ForwardRequest.secondTry : number,
             consistency: consistency,
-            arguments: KeyRequest(key: request.key.bytes, operation: request.operation).arguments)
+            arguments: KeyRequest(
+                key: request.key.bytes, operation: request.operation, database: request.key.database
+            ).forwardedArguments)
         context.send(message, to: node, about: replicas)
         _ = forwarding.latencies.noteRequest(to: node, nowNs: nowNs)
         if id == queues.head(of: queues[id].lane) { scheduleHedge(of: id, nowNs: nowNs) }

@@ -9,7 +9,7 @@ internal import MartletRecords
 extension Coordination {
     /// Admits a forwarded command at most once, and not after its sender has stopped waiting.
     mutating func receiveForwarded(
-        _ id: UInt64, _ consistency: PeerConsistency, _ arguments: [[UInt8]], link: LinkID,
+        _ id: UInt64, _ consistency: PeerConsistency, _ forwarded: [[UInt8]], link: LinkID,
         _ header: PeerFrameHeader, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (nowNs, origin) = (context.now.monotonicNs, Request.Origin.peer(link, id: id))
@@ -22,10 +22,12 @@ extension Coordination {
         var isTooOld = nowNs >= consistency.beginByNs
         if injected(.beginsLate) { isTooOld = false }
         guard consistency.timeoutMs > 0, !isTooOld else { return dropLate(origin, &context) }
+        let (database, arguments) = KeyRequest.split(forwarded: forwarded)
         switch Invocation.interpret(arguments: arguments) {
         case .key(let command):
             var request = Request(
-                origin: origin, key: ObjectKey(command.key), operation: command.operation,
+                origin: origin, key: ObjectKey(command.key, in: database),
+                operation: command.operation,
                 consistency: Consistency(consistency, n: context.routing.replicaCount))
             guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
                 return refuse(request, CoordinationError.topologyChanging, .epoch, &context)

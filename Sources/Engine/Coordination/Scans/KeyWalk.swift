@@ -65,6 +65,9 @@ public struct KeyWalk: Sendable {
             rest: Position(rawValue: 0)...start)
     }
 
+    /// Call before the first step. The default is database 0.
+    public mutating func select(_ database: Database) { scan.database = database }
+
     public var first: Step { .read(scan) }
 
     public mutating func notePage(_ answer: ScanAnswer) -> Step {

@@ -12,6 +12,8 @@ public struct PageReader {
     private let nowMs: UInt64
     public private(set) var page = PageScan.Page()
     private var last: ScanCursor?
+    /// Records of other databases that were passed over.
+    private var foreignCount = 0
     /// The bound on the size of a page's records, and so of its keys.
     static let bytesMax = 4 << 20
 
@@ -33,14 +35,19 @@ public struct PageReader {
         let isFull =
             page.recordCount >= min(scan.recordsMax, PageScan.pageRecordsMax)
             || page.byteCount >= Self.bytesMax || page.keys.count >= scan.keysMax
+            || foreignCount >= PageScan.pageRecordsMax
         let cursor = ScanCursor(before: key.position)
         if isFull, cursor != last {
             page.next = cursor
             return false
         }
         last = cursor
-        page.recordCount += 1
         page.byteCount += recordKey.count + record.count
+        guard key.database == scan.database else {
+            foreignCount += 1
+            return true
+        }
+        page.recordCount += 1
         guard scan.match?.matches(key.bytes) ?? true else { return true }
         switch isShown(record) {
         case true?: page.keys.append(key.bytes)

@@ -6,11 +6,13 @@ public import MartletPlacement
 /// A scan of a range of ring positions, one page at a time.
 public struct PageScan: Sendable {
     public var positions: ClosedRange<Position>
+    public var database: Database
     /// Nil for every key.
     public var match: Glob?
     /// As `TYPE` replies it; nil for every type.
     public var type: String?
-    /// Records to read. Those that share a cursor are read together, also past this bound.
+    /// Records of the database to read. Those that share a cursor are read together, also past
+    /// this bound.
     public var recordsMax: Int
     /// Keys after which the page ends.
     public var keysMax: Int
@@ -37,10 +39,12 @@ public struct PageScan: Sendable {
     }
 
     public init(
-        positions: ClosedRange<Position>, match: Glob? = nil, type: String? = nil, recordsMax: Int,
+        positions: ClosedRange<Position>, database: Database = .zero, match: Glob? = nil,
+        type: String? = nil, recordsMax: Int,
         keysMax: Int = .max
     ) {
         self.positions = positions
+        self.database = database
         self.match = match
         self.type = type
         self.recordsMax = recordsMax
@@ -57,16 +61,24 @@ public struct PageScan: Sendable {
 
     /// Parses a peer's request; nil if its cursor is past the end of the ring.
     public static func asked(by arguments: [[UInt8]]) throws(CommandFailure) -> PageScan? {
-        let hasShare = arguments.count >= 6 && arguments[arguments.count - 2] == shareOption
-        var scan = PageScan(try ScanRequest(arguments: arguments.dropLast(hasShare ? 2 : 0)))
-        scan?.share =
-            hasShare ? UInt64(String(decoding: arguments[arguments.count - 1], as: UTF8.self)) : 0
+        var arguments = arguments
+        func take(_ option: [UInt8]) -> [UInt8]? {
+            guard arguments.count >= 6, arguments[arguments.count - 2] == option else { return nil }
+            defer { arguments.removeLast(2) }
+            return arguments.last
+        }
+        let database = try take(databaseOption).map(Database.init(argument:)) ?? .zero
+        let share = take(shareOption) ?? Array("0".utf8)
+        var scan = PageScan(try ScanRequest(arguments: arguments))
+        scan?.database = database
+        scan?.share = UInt64(String(decoding: share, as: UTF8.self))
         return scan
     }
 
     /// The read that decides about a key on which replicas differ.
     public var probe: Operation { type == nil ? .exists : Operation("TYPE") }
 
+    private static let databaseOption = Array("DB".utf8)
     private static let shareOption = Array("SHARE".utf8)
 
     /// The request for a peer that stores `share`; nil for all keys.
@@ -78,6 +90,7 @@ public struct PageScan: Sendable {
         if let match { arguments += [Array("MATCH".utf8), match.pattern] }
         if let type { arguments += [Array("TYPE".utf8), Array(type.utf8)] }
         if let share { arguments += [Self.shareOption, Array("\(share.id)".utf8)] }
+        if database != .zero { arguments += [Self.databaseOption, Array("\(database)".utf8)] }
         return arguments
     }
 

@@ -187,7 +187,7 @@ public struct ScanRound: Sendable {
         var order: [[UInt8]] = []
         for page in pages {
             for key in page.keys {
-                let position = Position(of: key)
+                let position = Position(of: key, in: scan.database)
                 let isInside =
                     end.map { ScanCursor(before: position) < $0 } ?? true
                     && position <= scan.positions.upperBound

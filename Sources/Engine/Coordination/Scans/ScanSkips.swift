@@ -32,7 +32,10 @@ public struct ScanSkips: Sendable {
                 tree.total.values == 0
                 ? hasDeletions : vnodes.hasExpired(partition, nowMs: context.expiredMs)
             let positions = partitioning.positions(of: partition)
-            if isOver {
+            // Most databases are empty or small, and would cost as much to scan as all together.
+            let isUnused =
+                scan.database != .zero && !vnodes.mayHaveKeys(in: partition, of: scan.database)
+            if isOver || isUnused {
                 ranges.append(positions)
             } else if hasDeletions, runsLeft > 0 {
                 let start = max(positions.lowerBound, scan.positions.lowerBound)

@@ -23,9 +23,10 @@ extension Coordination {
         else { return false }
         switch action {
         case .submit(let part): submit(part, &store, &context)
-        case .findBusy(let slot, let keys):
+        case .findBusy(let slot, let keys, let database):
             let busy = keys.filter { key in
-                queues.queue(of: ObjectKey(key)).map { queues[$0].state != .idle } ?? false
+                queues.queue(of: ObjectKey(key, in: database)).map { queues[$0].state != .idle }
+                    ?? false
             }
             transactions.noteBusy(slot, busy)
         case .finish(let ended, let reply):

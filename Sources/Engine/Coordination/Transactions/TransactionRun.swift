@@ -50,6 +50,7 @@ struct TransactionRun: Sendable {
         var quorums = Quorums()
     }
 
+    let database: Database
     private let watches: [SlotTransaction.Watch]
     private let commands: [SlotTransaction.Command]
     private var next = 0
@@ -66,7 +67,8 @@ struct TransactionRun: Sendable {
     /// flight.
     private var keysToRead: [[UInt8]]
 
-    init(_ transaction: SlotTransaction) {
+    init(_ transaction: SlotTransaction, in database: Database = .zero) {
+        self.database = database
         watches = transaction.watches
         commands = transaction.commands
         keysToRead = watches.map(\.key)
@@ -160,6 +162,7 @@ struct TransactionRun: Sendable {
         case .key(let request):
             return .begin([part(request, command.quorums, .command(index))])
         case .plan(var plan):
+            plan.select(database)
             switch plan.advance(replies: []) {
             case .requests(let requests):
                 let stage = Stage(replies: [], plan: plan, command: index)

@@ -21,7 +21,7 @@ struct Transactions: Sendable {
     enum Action {
         case submit(Request)
         /// Report with `noteBusy` on which of these keys earlier commands are still in flight.
-        case findBusy(slot: UInt16, keys: [[UInt8]])
+        case findBusy(slot: UInt16, keys: [[UInt8]], in: Database)
         case finish(Running, Reply)
         /// The slot is free: advance its next lane, and report that with `noteReleased`.
         case release(slot: UInt16)
@@ -59,7 +59,8 @@ struct Transactions: Sendable {
     mutating func start(_ command: PendingCommand, _ transaction: SlotTransaction) {
         let slot = command.request.key.position.slot
         invariant(!isRunning(slot), "two transactions run on one slot")
-        running[slot] = Running(command: command, run: TransactionRun(transaction))
+        running[slot] = Running(
+            command: command, run: TransactionRun(transaction, in: command.request.key.database))
         due.append(slot)
     }
 
@@ -73,8 +74,8 @@ struct Transactions: Sendable {
             case .findBusy(let commands):
                 startedCount += commands.count / 8
                 due.append(slot)
-                return .findBusy(
-                    slot: slot, keys: commands.flatMap { CommandTable.keys(in: $0.words) })
+                let keys = commands.flatMap { CommandTable.keys(in: $0.words) }
+                return .findBusy(slot: slot, keys: keys, in: transaction(on: slot).run.database)
             case .begin(let more):
                 startedCount += more.count
                 due.append(slot)
@@ -96,13 +97,19 @@ struct Transactions: Sendable {
         return resumed
     }
 
+    private func transaction(on slot: UInt16) -> Running {
+        guard let transaction = running[slot] else { fatalError("no transaction is running") }
+        return transaction
+    }
+
     private func request(for part: TransactionRun.Part, _ slot: UInt16, nowNs: UInt64) -> Request {
-        guard let whole = running[slot]?.command else { fatalError("no transaction is running") }
+        let (whole, database) = (transaction(on: slot).command, transaction(on: slot).run.database)
         var consistency = whole.request.consistency.replaced(by: part.quorums)
         let leftMs = (whole.deadlineNs - min(nowNs, whole.deadlineNs)) / 1_000_000
         consistency.timeoutMs = UInt32(clamping: max(1, leftMs))
         var request = Request(
-            origin: .transaction(slot: slot, number: part.number), key: ObjectKey(part.request.key),
+            origin: .transaction(slot: slot, number: part.number),
+            key: ObjectKey(part.request.key, in: part.request.database ?? database),
             operation: part.request.operation, consistency: consistency)
         request.beginByNs = whole.request.beginByNs
         return request

@@ -49,6 +49,7 @@ extension ReplicaStore {
             // An actor that was already replaced is never reused.
             return latest.map { $0.epochMs <= actor.epochMs } ?? true
         }
+        if injected(.continuesLife) { return false }
         context.counters.amnesias += 1
         dots.moveHorizon(
             pastEpochMs: actor.epochMs, hasForgotten: true, context.now, into: &context.effects)

@@ -46,11 +46,11 @@ struct Recount: Sendable {
         _ name: [UInt8], _ position: Position, _ partitioning: Partitioning, from old: KeyMark,
         to new: KeyMark
     ) {
+        if injected(.finerTreesMissStores), finer != nil { return }
         let segment = Segments.index(of: position, partitioning, scale: scale)
         if old != .none, name.lexicographicallyPrecedes(from) { hasSubtracted = true }
         guard segment >= self.segment else {
             // The segment is already counted, and the current tree has the change.
-            if injected(.finerTreesMissStores), new != .none { return }
             let count = Segments.count(of: partitioning, scale: scale)
             finer?.replace(old, with: new, in: segment, of: count)
             return

@@ -113,7 +113,8 @@ public struct StreamTally: Sendable {
             else { continue }
             let leaf = Segments.index(of: position, partitioning, scale: tree.scale)
             tree.replace(.none, with: object.digest(at: position), in: leaf, of: leaves)
-            census.add(object.lifetime)
+            census.add(
+                object.lifetime, in: RecordKey.database(ofHead: bytes.span.extracting(place.key)))
             last = bytes[place.key]
             sound.append(place)
         }

@@ -1,40 +1,26 @@
+public import MartletPlacement
 public import MartletRESP
 
 /// How many keys some partitions have, as far as they were counted.
 public struct KeyCount: Sendable, Equatable {
-    /// Keys in the counted partitions, at the time of their count.
-    public internal(set) var counted = 0
-    /// Expired keys among them, keys with a TTL, and the sum of those TTLs.
-    public internal(set) var expired = 0
-    public internal(set) var expiring = 0
-    public internal(set) var leftMs = 0
-    /// The change since each partition's count, or since startup if it has none.
-    public internal(set) var change = 0
-    public internal(set) var partitionsCounted = 0
-    public internal(set) var partitionsHeld = 0
+    /// The keys of one database, or of several.
+    public struct Tally: Sendable, Equatable {
+        /// Keys in the counted partitions, at the time of their count.
+        public internal(set) var counted = 0
+        /// Expired keys among them, keys with a TTL, and the sum of those TTLs.
+        public internal(set) var expired = 0
+        public internal(set) var expiring = 0
+        public internal(set) var leftMs = 0
+        /// The change since each partition's count, or since startup if it has none.
+        public internal(set) var change = 0
 
-    public static let none = KeyCount()
-
-    public mutating func add(_ other: KeyCount) {
-        counted += other.counted
-        expired += other.expired
-        leftMs = leftMs.addingReportingOverflow(other.leftMs).partialValue
-        expiring += other.expiring
-        change += other.change
-        partitionsCounted += other.partitionsCounted
-        partitionsHeld += other.partitionsHeld
-    }
-
-    /// Extrapolates from the counted partitions to the whole ring.
-    public func estimate(partitions: Int) -> Estimate {
-        guard partitionsHeld > 0 else { return Estimate() }
-        let uncounted = Double(partitionsHeld) / Double(max(partitionsCounted, 1))
-        let notHeld = Double(partitions) / Double(partitionsHeld)
-        let live = Double(counted) * uncounted + Double(change - expired)
-        return Estimate(
-            live: Int((max(0, live) * notHeld).rounded()),
-            expiring: Int((Double(max(0, expiring)) * uncounted * notHeld).rounded()),
-            averageLeftMs: max(0, leftMs) / max(1, expiring))
+        mutating func add(_ other: Tally) {
+            counted += other.counted
+            expired += other.expired
+            leftMs = leftMs.addingReportingOverflow(other.leftMs).partialValue
+            expiring += other.expiring
+            change += other.change
+        }
     }
 
     public struct Estimate {
@@ -43,28 +29,83 @@ public struct KeyCount: Sendable, Equatable {
         public var expiring = 0
         public var averageLeftMs = 0
     }
+
+    /// By database, up to the last one in use. Never empty.
+    var tallies = [Tally()]
+    public internal(set) var partitionsCounted = 0
+    public internal(set) var partitionsHeld = 0
+
+    public static let none = KeyCount()
+
+    /// Of all databases.
+    public var total: Tally { tallies.reduce(into: Tally()) { $0.add($1) } }
+
+    public mutating func add(_ other: KeyCount) {
+        for (index, tally) in other.tallies.enumerated() { add(tally, at: index) }
+        partitionsCounted += other.partitionsCounted
+        partitionsHeld += other.partitionsHeld
+    }
+
+    mutating func add(_ tally: Tally, at index: Int) {
+        while tallies.count <= index { tallies.append(Tally()) }
+        tallies[index].add(tally)
+    }
+
+    /// Extrapolates from the counted partitions to the whole ring.
+    ///
+    /// - Parameter database: nil for all.
+    public func estimate(partitions: Int, in database: Database? = nil) -> Estimate {
+        guard partitionsHeld > 0, database?.index ?? 0 < tallies.count else { return Estimate() }
+        let keys = database.map { tallies[$0.index] } ?? total
+        let uncounted = Double(partitionsHeld) / Double(max(partitionsCounted, 1))
+        let notHeld = Double(partitions) / Double(partitionsHeld)
+        let live = Double(keys.counted) * uncounted + Double(keys.change - keys.expired)
+        // TTLs that were set since startup are known for all partitions.
+        let withTTL =
+            Double(keys.expiring) + Double(min(keys.expiring, keys.counted)) * (uncounted - 1)
+        return Estimate(
+            live: Int((max(0, live) * notHeld).rounded()),
+            expiring: Int((max(0, withTTL) * notHeld).rounded()),
+            averageLeftMs: max(0, keys.leftMs) / max(1, keys.expiring))
+    }
 }
 
+/// Between members a count is an array of integers: the tally of database 0, the partitions counted
+/// and held, and then the tallies of further databases.
 extension KeyCount {
-    private static var fields: [WritableKeyPath<KeyCount, Int>] {
-        [
-            \.counted, \.expired, \.expiring, \.leftMs, \.change, \.partitionsCounted,
-            \.partitionsHeld,
-        ]
+    private static var fields: [WritableKeyPath<Tally, Int>] {
+        [\.counted, \.expired, \.expiring, \.leftMs, \.change]
     }
 
     /// Parses a member's reply; nil if it is malformed.
     init?(_ reply: Reply?) {
-        self.init()
-        guard case .array(let parts) = reply, parts.count == Self.fields.count else { return nil }
-        for (field, part) in zip(Self.fields, parts) {
-            // Bounded, so that the sum over all members cannot overflow.
-            guard case .integer(let value) = part, let value = Int(exactly: value),
-                value.magnitude <= 1 << 46 || field == \.leftMs
-            else { return nil }
-            self[keyPath: field] = value
+        let size = Self.fields.count
+        guard case .array(var parts) = reply, parts.count % size == 2,
+            (1...Database.count).contains(parts.count / size),
+            let counted = Self.number(parts.remove(at: size)),
+            let held = Self.number(parts.remove(at: size))
+        else { return nil }
+        self.init(
+            tallies: Array(repeating: Tally(), count: parts.count / size),
+            partitionsCounted: counted, partitionsHeld: held)
+        for (index, part) in parts.enumerated() {
+            let field = Self.fields[index % size]
+            guard let value = Self.number(part, isBounded: field != \.leftMs) else { return nil }
+            tallies[index / size][keyPath: field] = value
         }
     }
 
-    public var reply: Reply { .array(Self.fields.map { .integer(Int64(self[keyPath: $0])) }) }
+    /// Bounded, so that the sum over all members cannot overflow.
+    private static func number(_ part: Reply, isBounded: Bool = true) -> Int? {
+        guard case .integer(let value) = part, !isBounded || value.magnitude <= 1 << 46 else {
+            return nil
+        }
+        return Int(exactly: value)
+    }
+
+    public var reply: Reply {
+        var numbers = tallies.flatMap { tally in Self.fields.map { tally[keyPath: $0] } }
+        numbers.insert(contentsOf: [partitionsCounted, partitionsHeld], at: Self.fields.count)
+        return .array(numbers.map { .integer(Int64($0)) })
+    }
 }

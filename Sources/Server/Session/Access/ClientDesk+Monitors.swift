@@ -1,6 +1,7 @@
 internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletLogging
+internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 
@@ -44,7 +45,8 @@ extension ClientDesk {
         let client = peer.port == 0 ? "unix:\(peer.host)" : session.info.address
         guard
             let event = MonitorEvent(
-                arguments, by: session.user, client: client, wallUs: SystemClock.wallUs())
+                arguments, by: session.user, client: client,
+                database: session.options.database.index, wallUs: SystemClock.wallUs())
         else { return }
         for loop in node.access.monitors.publish(event) {
             node.onDesk(loop) { $0.feedMonitors() }

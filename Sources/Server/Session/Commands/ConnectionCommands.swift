@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletPlacement
 internal import MartletRESP
 
 /// What a client says about its own connection.
@@ -44,12 +45,16 @@ struct ConnectionCommands: CommandHandler {
         answer(.integer(Int64(clamping: watch.epoch)))
     }
 
-    /// There is one database, as in Redis Cluster.
     private func select(_ text: [UInt8]) {
-        switch Int64(decimal: text) {
-        case nil: answer(.error("ERR value is not an integer or out of range"))
-        case 0: answer(.ok)
-        default: answer(.error("ERR DB index is out of range"))
+        do throws(CommandFailure) {
+            let database = try Database(argument: text)
+            if database != .zero, let refusal = session.refusalOfDatabases() {
+                return answer(refusal)
+            }
+            session.options.database = database
+            answer(.ok)
+        } catch {
+            answer(.error(error.text))
         }
     }
 
@@ -59,6 +64,7 @@ struct ConnectionCommands: CommandHandler {
         session.options.encoder.version = .two
         session.options.replyMode = .on
         session.options.ringWatch = nil
+        session.options.database = .zero
         info.name = ""
         info.isExemptFromEviction = false
         info.leavesUseUnchanged = false

@@ -108,6 +108,8 @@ struct ScanCommands: CommandHandler {
     }
 
     private func begin(_ id: CommandID, _ walk: KeyWalk, within runs: [ClosedRange<Position>]?) {
+        var walk = walk
+        walk.select(session.options.database)
         carryOut(walk.first, of: Walking(walk, runs, session.user.keyFilter(for: id), deferReply()))
     }
 
@@ -130,13 +132,14 @@ struct ScanCommands: CommandHandler {
         }
     }
 
-    /// How many keys the cluster has, or how many of them this node is the master of. Expired keys
+    /// How many keys the database has, or how many of them this node is the master of. Expired keys
     /// count until they are swept up.
     private func countKeys(isGlobal: Bool) {
         let sequence = deferReply()
-        let reader = desk.host.keyReader
+        let (reader, database) = (desk.host.keyReader, session.options.database)
         reader.count(isGlobal: isGlobal) {
-            complete(sequence, .integer(Int64(reader.estimate($0, isGlobal: isGlobal).live)))
+            let keys = reader.estimate($0, in: database, isGlobal: isGlobal)
+            complete(sequence, .integer(Int64(keys.live)))
         }
     }
 }

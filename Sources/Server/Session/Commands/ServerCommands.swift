@@ -34,8 +34,8 @@ struct ServerCommands: CommandHandler {
         },
         .latencyHistogram: { $0.report(.latencies($1)) },
         .shutdown: { $0.shutDown($1) },
-        .flushAll: { $0.flushKeys($1) },
-        .flushDB: { $0.flushKeys($1) },
+        .flushAll: { $0.flushKeys($1, ofAllDatabases: true) },
+        .flushDB: { $0.flushKeys($1, ofAllDatabases: false) },
     ]
 
     /// No latency events are sampled.
@@ -97,12 +97,12 @@ struct ServerCommands: CommandHandler {
         desk.node.requestStop()
     }
 
-    // MARK: FLUSHALL
+    // MARK: FLUSHALL and FLUSHDB
 
     /// Without a leader, and with one that members do not answer, the change is refused sooner.
     private static let flushMsMax: UInt64 = 15_000
 
-    private func flushKeys(_ arguments: [[UInt8]]) {
+    private func flushKeys(_ arguments: [[UInt8]], ofAllDatabases: Bool) {
         switch (arguments.count, arguments.last.map { Keyword($0) }) {
         case (1, _), (2, "sync"), (2, "async"): break
         default: return answer(.error("ERR syntax error"))
@@ -113,6 +113,8 @@ struct ServerCommands: CommandHandler {
                     "ERR this would delete all data of all nodes, and is off: "
                         + "CONFIG SET flush yes allows it"))
         }
+        // Also below the level of databases: this node's topology may be out of date.
+        guard ofAllDatabases else { return DatabaseFlush(session).readPage() }
         if let defect = desk.host.clockDefect {
             return answer(.error("CLOCK", .notDone, "\(defect): nothing is flushed through it"))
         }

@@ -151,7 +151,7 @@ struct TransactionCommands: CommandHandler {
             return answer(
                 .error("EXECABORT Transaction discarded because of previous errors."))
         }
-        let slots = watched.map { Position(of: $0.key).slot }
+        let slots = watched.map { $1 == session.options.database ? Position(of: $0.key).slot : nil }
         let (commands, denials) = permitted(queued.commands)
         let script = TransactionScript(count: commands.count, watched: slots) { commands[$0].slot }
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
@@ -159,11 +159,11 @@ struct TransactionCommands: CommandHandler {
         state.execution?.words = words
         leaveCommand()
         if script.isOneSlot {
-            begin(Array(commands.indices), watches: watched, .whole)
+            begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
         } else {
-            for watch in watched {
+            for (watch, database) in watched {
                 state.execution?.expect(.unchanged(watch.version))
-                submitPart(KeyRequest(key: watch.key, operation: .version))
+                submitPart(KeyRequest(key: watch.key, operation: .version, database: database))
             }
         }
         goOn()
@@ -206,7 +206,9 @@ struct TransactionCommands: CommandHandler {
                 session.noteSlow(running)
                 if desk.isMonitored { publish(running) }
                 session.pending.command = running.command
-                if let versions = running.versions { state.watches += versions }
+                if let versions = running.versions {
+                    state.watches += versions.map { ($0, session.options.database) }
+                }
                 if running.commands.count >= QueuedTransaction.largeMin {
                     desk.node.discard(running)
                 }
