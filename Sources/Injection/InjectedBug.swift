@@ -111,8 +111,6 @@ public enum InjectedBug: CaseIterable, Sendable {
     case standInReusesActors
     /// An overwrite is acknowledged without superseding values that its coordinator lacked.
     case ignoresUncovered
-    /// A read-modify-write supersedes values that arrived after its read.
-    case coversWhatCameAfter
     /// Concurrent overwrites supersede each other, and may leave no value.
     case coversSuccessors
     /// Commands build on values that an earlier overwrite may still supersede.

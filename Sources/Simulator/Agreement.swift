@@ -11,6 +11,8 @@ struct Agreement {
     /// The rules. Of the fifth one, that leaders only append, log matching is what would break.
     enum Promise: Int, CaseIterable {
         case electionSafety, logMatching, leaderCompleteness, stateMachineSafety
+        /// What section 4.1 needs to keep the others through a change of voters.
+        case voterChanges
 
         var rule: Rule {
             switch self {
@@ -18,6 +20,7 @@ struct Agreement {
             case .logMatching: .logMatching
             case .leaderCompleteness: .leaderCompleteness
             case .stateMachineSafety: .stateMachineSafety
+            case .voterChanges: .votersChangeSafely
             }
         }
     }
@@ -134,12 +137,30 @@ struct Agreement {
             guard let known = links[entry.position] else {
                 links[entry.position] = link
                 occasions.note(new: entry, in: after)
+                checkVoters(of: entry, in: after)
                 continue
             }
             cases[Promise.logMatching.rawValue] += 1
             guard known != link else { continue }
             let text = "node \(node) has another entry \(entry.index) of term \(entry.term)"
             violations.append((.logMatching, text))
+        }
+    }
+
+    /// Any majority of the new voters meets any of the old, and the leader has committed an entry
+    /// of its own term, so that no other change can be under way.
+    private mutating func checkVoters(of entry: RaftEntry, in log: RaftStored) {
+        guard let next = entry.payload.electorate?.voters, log.snapshot.position.index < entry.index
+        else { return }
+        cases[Promise.voterChanges.rawValue] += 1
+        let earlier = log.entries.filter { $0.index < entry.index }.compactMap(\.payload.electorate)
+        let former = (earlier.last ?? log.snapshot.electorate).voters
+        if former.count / 2 + next.count / 2 + 2 <= Set(former + next).count {
+            violations.append((.voterChanges, "voters \(former) become \(next) in one step"))
+        }
+        if !commitments.contains(where: { $0.position.term == entry.term }) {
+            violations.append(
+                (.voterChanges, "voters change before term \(entry.term) has committed anything"))
         }
     }
 

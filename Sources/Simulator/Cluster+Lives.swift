@@ -27,7 +27,6 @@ extension Cluster {
             self[index].disk.openGaps(topology)
         }
         facts.isRestored = false
-        facts.wasStoppedCleanly = false
         self[index].disk.facts = facts
         var settings = ShardSettings(
             node: self[index].number, acknowledgesDurable: options.acknowledgesDurable,
@@ -46,6 +45,7 @@ extension Cluster {
         settings.waitsForClock =
             options.confirmsEpoch && !injected(.trustsOwnClock)
             && topology.activeMembers.count > 1
+        if injected(.servesUnconfirmed) { settings.waitsForClock = false }
         settings.shards = self[index].shards
         let shards = (0..<self[index].shards).map { shard in
             settings.shard = shard
@@ -126,7 +126,6 @@ extension Cluster {
         writeBatches(index)
         _ = self[index].disk.sync(.max)
         self[index].disk.facts.trustHorizonMs = trustHorizonMs(index)
-        self[index].disk.facts.wasStoppedCleanly = true
         end(index)
     }
 
@@ -245,7 +244,7 @@ extension Cluster {
 
     /// No actor of an earlier run is continued, whatever the disk says about it.
     private func horizonMs(_ index: Int, after facts: Disk.Facts) -> UInt64 {
-        if injected(.continuesLife), facts.wasStoppedCleanly { return facts.trustHorizonMs }
+        if injected(.continuesLife), facts.isRestored { return facts.trustHorizonMs }
         return Incarnation.begin(
             wallMs: now(index).wallMs, usedMs: max(facts.trustHorizonMs, facts.epochCeilingMs),
             using: &random)

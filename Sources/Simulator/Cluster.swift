@@ -185,7 +185,9 @@ final class Cluster {
 
     /// Whether clients are let in: nobody is before it is known what time the members have.
     func isServing(_ index: Int) -> Bool {
-        self[index].process?.clock.isSettled(nowNs: machineNow(index).monotonicNs) ?? false
+        // Waiting for the time would also bring the current topology.
+        if injected(.servesUnconfirmed) { return self[index].isRunning }
+        return self[index].process?.clock.isSettled(nowNs: machineNow(index).monotonicNs) ?? false
     }
 
     /// The clocks of its machine.

@@ -74,7 +74,6 @@ struct Disk {
         var trustHorizonMs: UInt64 = 0
         /// No actor epoch that was given out is greater.
         var epochCeilingMs: UInt64 = 0
-        var wasStoppedCleanly = true
         /// It was put back to an earlier state, or is a copy: the next start is told so by the
         /// file system.
         var isRestored = false

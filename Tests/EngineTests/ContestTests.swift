@@ -1,16 +1,34 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
 import MartletRecords
+import MartletReplication
 import Testing
 
 @testable import MartletEngine
 @testable import MartletRESP
+@testable import MartletSimulator
 
 /// Commands that wait behind an overwrite.
 @Suite struct ContestTests {
+    @Test func `only a write that has read a quorum first needs no reports`() throws {
+        let topology = try TopologyStore.shared.topology(Cluster.Options())
+        var routing = Routing(node: NodeNumber(rawValue: 1), topology)
+        let key = ObjectKey(Array("k".utf8))
+        let replicas = routing.replicas(of: key)
+        func hasSeenAll(_ name: String, r: Int) -> Bool {
+            Request(
+                origin: .client(1), key: key, operation: .init(name, "v"),
+                consistency: Consistency(r: r, w: 2, timeoutMs: 100)
+            ).hasSeenAll(replicas, PlaceSet())
+        }
+        #expect(hasSeenAll("GETSET", r: 2))
+        #expect(!hasSeenAll("GETSET", r: 1) && !hasSeenAll("SET", r: 2))
+    }
+
     /// What the others hold may have come after its client had gone on through another node.
     @Test(arguments: [0, 2000] as [UInt64])
     func `an overwrite that stood still is not lifted`(stillMs: UInt64) throws {

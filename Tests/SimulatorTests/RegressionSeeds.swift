@@ -17,7 +17,7 @@ enum RegressionSeeds {
         602_931, 660_309, 1_100_094, 1_103_881, 1_103_986, 1_104_069, 950_006_774,
         // A move that was still advancing exceeded a limit on the sum of all steps.
         4_289_211_627,
-        // With the injected bug `coversWhatCameAfter`: a lost record left its tree twice.
+        // A lost record's digest was subtracted from its tree twice.
         3030,
         // Reads that queued behind a command from before a move exceeded the request bound.
         1249,
@@ -61,5 +61,17 @@ enum RegressionSeeds {
         1007, 1074,
         // A checker demanded monotonic reads of a write that had failed during a move.
         1107,
+        // An expiry was stored in a partition that had just moved away.
+        820_004_965, 820_006_430, 820_008_350,
+        // A paused node kept a request from before the stages of a move that had not waited for it.
+        820_004_013,
+        // A checker judged a watermark after the clock had stepped back beyond the drift bound.
+        820_009_447,
+        // Hints for a forgotten member waited out their backoff, and held up a move.
+        820_009_553,
+        // A checker missed an expired value that a concurrent increment had displaced.
+        830_001_063,
+        // A checker demanded one order although a deletion had uncovered a concurrent sibling.
+        830_002_013,
     ]
 }

@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRecords
 
@@ -10,6 +11,10 @@ final class CausalityChecker: Checker {
     private(set) var cases = 0
     /// Pairs are compared among the first so many siblings.
     private static let siblingsMax = 16
+    /// Values that were stored with an expiry time, and that time.
+    private var deadlinesMs: [ObjectKey: [Dot: UInt64]] = [:]
+    /// Values that had expired when a replica stored increments in their place.
+    private var displaced: [ObjectKey: Set<Dot>] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard !scene.mayPrune else {
@@ -17,13 +22,27 @@ final class CausalityChecker: Checker {
             return
         }
         switch observation {
-        case .stored(let node, let key, let object): checkPairs(node, key, object, scene)
+        case .stored(let node, let key, let object):
+            noteExpiry(in: object, key, nowMs: scene.cluster.now(node).wallMs)
+            checkPairs(node, key, object, scene)
         case .healed:
             for key in scene.history.keys where Workload.Kind(of: key) != .counter {
                 if let object = scene.cluster.settled(key) { checkGone(key, object, scene) }
             }
         default: break
         }
+    }
+
+    /// A merge drops an expired value that concurrent increments have not seen, so that its expiry
+    /// time does not apply to them.
+    private func noteExpiry(in object: Object, _ key: ObjectKey, nowMs: UInt64) {
+        if let deadlineMs = object.deadlineMs {
+            for entry in object.entries { deadlinesMs[key, default: [:]][entry.dot] = deadlineMs }
+        }
+        guard object.entries.contains(where: \.isShare), let known = deadlinesMs[key]
+        else { return }
+        let expired = known.filter { $0.value <= nowMs && object.context.contains($0.key) }
+        displaced[key, default: []].formUnion(Set(expired.keys))
     }
 
     private func checkPairs(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
@@ -56,6 +75,10 @@ final class CausalityChecker: Checker {
                 scene.excuse(self, "purged")
                 continue
             }
+            if displaced[key]?.contains(dot) ?? false {
+                scene.excuse(self, "expired beside increments")
+                continue
+            }
             cases += 1
             let others = known.filter { $0 != dot }
             if others.allSatisfy({ scene.hasSeen($0, dot, of: key) == false }) {
@@ -66,6 +89,10 @@ final class CausalityChecker: Checker {
 }
 
 extension Entry {
+    fileprivate var isShare: Bool {
+        if case .share = content { true } else { false }
+    }
+
     var isRegister: Bool {
         if case .register = content { true } else { false }
     }

@@ -28,6 +28,8 @@ final class FlushChecker: Checker {
     private var missed: Told?
     /// When nodes have started last. Looked up and never iterated.
     private var startsNs: [Int: UInt64] = [:]
+    /// The node that has started last, and the flush that all others had made by then.
+    private var returned: (node: Int, flush: Told)?
     /// A node that reaches no majority serves by what it knows after so long.
     private static let patienceNs: UInt64 = 1_000_000_000
 
@@ -44,13 +46,33 @@ final class FlushChecker: Checker {
                 stamp: max(stamp, confirmed?.stamp ?? 0),
                 beganNs: max(atNs, confirmed?.beganNs ?? 0), atNs: scene.cluster.timeNs)
             scene.confirmedFlush = confirmed?.stamp ?? 0
-        case .started(let node): startsNs[node] = scene.cluster.timeNs
+        case .started(let node):
+            startsNs[node] = scene.cluster.timeNs
+            noteReturn(of: node, scene.cluster)
         case .stored(let node, let key, let object), .hinted(let node, let key, let object):
             checkStore(node, key, object, scene)
         case .answered(let number, let reply): checkRead(number, reply, scene)
         case .healed, .changed: checkEnd(scene)
         default: break
         }
+    }
+
+    /// Any majority that the node asks now has a member that knows of the flush.
+    private func noteReturn(of node: Int, _ cluster: Cluster) {
+        returned = nil
+        let others = cluster.nodes.filter { $0.index != node }.compactMap(\.process)
+        guard cluster[node].disk.facts.topology?.members.count ?? 0 > 1,
+            let stamp = others.flatMap({ $0.shards.map(\.topology.flushStamp) }).min(), stamp > 0
+        else { return }
+        returned = (node, Told(stamp: stamp, beganNs: 0, atNs: cluster.timeNs))
+    }
+
+    /// The flush that a node which has just started must have heard of before it answers.
+    private func flushBeforeReturn(of node: Int, _ scene: Scene) -> Told? {
+        guard let returned, returned.node == node,
+            scene.cluster.timeNs < returned.flush.atNs + Self.patienceNs
+        else { return nil }
+        return returned.flush
     }
 
     /// Nobody takes from others what a flush covers that it has made itself.
@@ -97,10 +119,12 @@ final class FlushChecker: Checker {
             let read = scene.history.operation(number), read.name == "GET"
         else { return }
         let isConfirmed = read.startedNs > confirmed?.atNs ?? .max
-        guard let flush = isNew(read) ? missed : isConfirmed ? confirmed : nil else { return }
+        let told = isNew(read) ? missed : isConfirmed ? confirmed : nil
+        let flushes = [told, flushBeforeReturn(of: read.node, scene)].compactMap(\.self)
+        guard !flushes.isEmpty else { return }
         cases += 1
         scene.shares.noteJudged(number, by: name)
-        if isFlushed(value, read.key, by: flush, scene) {
+        if flushes.contains(where: { isFlushed(value, read.key, by: $0, scene) }) {
             scene.fail(self, "\(read.text) read \(Text.show(value)), which was flushed")
         }
     }

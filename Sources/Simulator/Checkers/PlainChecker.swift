@@ -11,9 +11,12 @@ final class PlainChecker: Checker {
     private(set) var cases = 0
     /// Keys of the first part.
     private var keysJudged = 0
+    private var uncovered = UncoveredSiblings()
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
+        case .stored(_, let key, let object) where key.bytes.first == PipelineWords.sharedLetter:
+            uncovered.noteStored(object, of: key, atNs: scene.cluster.timeNs)
         case .healed:
             for key in scene.history.keys where CollectionKey(key) == nil {
                 judge(key, Self.rules(scene), scene)
@@ -32,7 +35,12 @@ final class PlainChecker: Checker {
     private static let passMs: Int64 = 100
 
     private func judge(_ key: ObjectKey, _ rules: JudgeRules, _ scene: Scene) {
-        let judge = PlainJudge(rules, damagedNs: Self.damagedNs(key, scene))
+        var strictUntilNs = Self.damagedNs(key, scene)
+        if let ns = uncovered.firstNs[key], Self.hasReadingWrites(key, scene) {
+            strictUntilNs = min(strictUntilNs ?? .max, Int64(ns))
+            scene.excuse(self, "a deletion uncovered a sibling")
+        }
+        let judge = PlainJudge(rules, damagedNs: strictUntilNs)
         let judgement = judge.judge(Self.records(of: key, scene))
         for defect in judgement.defects { scene.fail(self, "\(defect)") }
         for (number, measure) in judgement.measures where number < Self.firstFlush {
@@ -45,6 +53,13 @@ final class PlainChecker: Checker {
             }
         }
         if judgement.isTooWide { scene.shares.noteExcuse("no order was found in time", of: self) }
+    }
+
+    /// Plain overwrites supersede what they race with, and so leave nothing to uncover.
+    private static func hasReadingWrites(_ key: ObjectKey, _ scene: Scene) -> Bool {
+        scene.history.operations(on: key).contains {
+            !["GET", "DEL", "SET"].contains($0.name) || $0.words.count > 3
+        }
     }
 
     /// What has happened to a key, flushes included.

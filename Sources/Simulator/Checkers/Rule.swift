@@ -36,6 +36,7 @@ enum Rule: String, CaseIterable, Sendable {
     case flushedStaysGone = "flushed stays gone"
     case scansWhole = "scans whole"
     case electionSafety = "election safety"
+    case votersChangeSafely = "voters change safely"
     case logMatching = "log matching"
     case leaderCompleteness = "leader completeness"
     case stateMachineSafety = "state machine safety"

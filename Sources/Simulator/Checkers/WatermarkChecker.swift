@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletRecords
@@ -12,17 +13,34 @@ final class WatermarkChecker: Checker {
 
     /// The earliest timestamp that each write was stored with. Looked up and never iterated.
     private var writes: [ObjectKey: [(dot: Dot, stamp: Timestamp)]] = [:]
+    private var latestMs: UInt64 = 0
+    /// Timestamps that the common clock has fallen far behind since they were stored.
+    private var disowned: [ClosedRange<UInt64>] = []
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
-        case .stored(_, let key, let object):
+        case .stored(let node, let key, let object):
+            noteClock(of: node, scene.cluster)
             for entry in object.entries { note(entry, key) }
+        case .started(let node): noteClock(of: node, scene.cluster)
         case .purged(let node, let key, let tombstone): check(node, key, tombstone, scene)
         default: break
         }
     }
 
+    /// See `TimestampHighWaterMark.boundMs`.
+    private func noteClock(of node: Int, _ cluster: Cluster) {
+        let flushMs = Timestamp(rawValue: cluster[node].disk.facts.topology?.flushStamp ?? 0).wallMs
+        let driftMs = cluster.options.driftMsMax
+        let limitMs = max(cluster.now(node).wallMs, flushMs) + driftMs
+        let boundMs = latestMs + UInt64(cluster.options.purgeRestMs / 4)
+        guard latestMs > limitMs, boundMs > limitMs + driftMs else { return }
+        disowned.append(limitMs...latestMs)
+        latestMs = limitMs
+    }
+
     private func note(_ entry: Entry, _ key: ObjectKey) {
+        latestMs = max(latestMs, entry.stamp.wallMs)
         guard let index = writes[key]?.lastIndex(where: { $0.dot == entry.dot }) else {
             return writes[key, default: []].append((entry.dot, entry.stamp))
         }
@@ -47,7 +65,9 @@ final class WatermarkChecker: Checker {
         }
         guard let late else { return }
         // Such a timestamp is replaced by an early one wherever it is met.
-        guard late.stamp <= shard.plane.maintenanceStatus.stampLimit else {
+        guard late.stamp <= shard.plane.maintenanceStatus.stampLimit,
+            !disowned.contains(where: { $0.contains(late.stamp.wallMs) })
+        else {
             return scene.excuse(self, "stamped by a clock that was wrong")
         }
         scene.fail(

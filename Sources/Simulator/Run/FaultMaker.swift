@@ -213,7 +213,9 @@ final class FaultMaker {
         case .otherLoops:
             cluster.stop(node)
             cluster[node].shards = Int.random(in: 1...3, using: &random)
-        case .crash: cluster.crash(node, losesPower: false)
+        case .crash:
+            cluster.crash(node, losesPower: false)
+            if plan.flushesAfterCrashes, let admin = drawOther(than: node) { _ = flush(admin) }
         case .powerLoss: cluster.crash(node, losesPower: true)
         case .crashInPass, .powerLossInPass:
             cluster[node].fuse = Machine.Fuse(

@@ -78,10 +78,21 @@ enum Mistake: Sendable {
         static let primaryQuorums = Needs(rawValue: 1 << 24)
         /// A cache so small that most commands read the disk.
         static let smallCache = Needs(rawValue: 1 << 25)
+        /// Purges that take less time than a stage of a move, or a short partition.
+        static let quickPurges = Needs(rawValue: 1 << 26)
+        /// Writes that wait for all replicas.
+        static let writesToAll = Needs(rawValue: 1 << 27)
+        /// A long run with few faults, so that moves and flushes get through.
+        static let longRun = Needs(rawValue: 1 << 28)
+        /// Plans that are often paused, beside many keys of which some stay deleted.
+        static let pauses = Needs(rawValue: 1 << 29)
+        /// A flush while a node is down.
+        static let missedFlushes = Needs(rawValue: 1 << 30)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
             if contains(.fallbacks) { return 0 }
+            if contains(.writesToAll) { return 1 }
             if contains(.primaryQuorums) { return 2 }
             return contains(.quorums) ? 4 : nil
         }
@@ -93,13 +104,14 @@ enum Mistake: Sendable {
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability
-        case .takesCutForForgotten: [.focus, .fullContexts]
+        case .takesCutForForgotten: [.focus, .fullContexts, .fallbacks]
         case .finerTreesMissStores: [.focus, .finerTrees]
         case .dropsRefusedHints, .dropsChangedHints, .hintsBeforeStoring, .skipsReadRepair: .noTrees
-        case .handsOverBeforeStoring, .keepsNothingAtDeadline: [.focus, .noTrees]
+        case .keepsNothingAtDeadline: [.focus, .noTrees]
+        case .handsOverBeforeStoring: [.focus, .noTrees, .spareNodes, .oneReplica, .durability]
         case .mergesThePast, .treesOutlivePurge, .retiresLiveActors, .watermarkFollowsClock: .purges
         case .purgesAtOnce, .purgesByMajority, .purgeReusesActors: [.focus, .purges]
-        case .purgesBeforeHints: [.focus, .spareNodes, .purges]
+        case .purgesBeforeHints: [.focus, .spareNodes, .quickPurges]
         case .expiresUnseenIncrements: [.purges, .quorums]
         case .stopsAskingForCuts, .takesUnreadableForKept: [.focus, .purges, .quorums]
         case .trustsBeingAlone, .trustsOldPlacement: [.purges, .oneNode]
@@ -108,20 +120,21 @@ enum Mistake: Sendable {
         case .ignoresPr: [.focus, .spareNodes, .primaryQuorums, .noTrees]
         case .takesCorruptForAbsent, .healsFromOne: [.focus, .quorums, .smallCache, .noTrees]
         case .trustsTreesOfDamage: [.focus, .smallCache]
-        case .continuesLife, .servesUnconfirmed, .ignoresSeenStamps: .focus
+        case .continuesLife, .ignoresSeenStamps: .focus
+        case .servesUnconfirmed: [.focus, .fallbacks, .longRun, .missedFlushes]
         case .mergeDropsConcurrentAdds: [.collections, .quorums]
         case .removalBeatsUnseenAdd: [.collections, .fallbacks]
         case .purgesLiveCollections: [.collections, .purges]
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
         case .seedsWithoutTree: .seeds
-        case .purgesWhileSeeding: [.focus, .seeds, .purges]
-        case .countsStandInsForAll, .dropsWhileRead: [.focus, .spareNodes, .quorums]
+        case .purgesWhileSeeding: [.focus, .seeds, .quickPurges, .pauses]
+        case .countsStandInsForAll: [.focus, .spareNodes, .writesToAll, .durability, .longRun]
+        case .dropsWhileRead: [.focus, .spareNodes, .quorums]
         case .shedsNothing, .sharesMissStores: .tiers
         case .lowersQuorumsEarly: [.quorums, .tiers, .tightQuorums]
         case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
-        case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay,
-            .coversWhatCameAfter:
+        case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:
             [.focus, .quorums, .contests]
         case .ignoresUncovered, .deadlineAsksNobody: [.focus, .quorums, .noTrees]
         case .repairsAfterAnswer, .getAsksNobody, .deleteAsksNobody, .conditionAsksNobody,
@@ -141,25 +154,25 @@ enum Mistake: Sendable {
         case .mergesThePast, .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts:
             [.diskPutBack]
         case .takesUnreadableForKept: [.diskPutBack, .corruption]
-        case .continuesLife: [.diskPutBack, .stop]
+        case .continuesLife: [.diskPutBack, .isolation]
         case .purgesBeforeHints, .purgesByMajority: [.isolation, .oneWayCut]
-        case .purgesAtOnce: [.stragglers, .delay]
+        case .purgesAtOnce: [.stragglers]
         case .repliesBeforeSync: [.blackoutAfterRead]
         case .checksBeforeSync: [.blackoutAfterRead, .slowDisk]
         case .readsShowUnderWay, .repairsAfterAnswer: [.isolationAfterRead]
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
-        case .takesCutForForgotten: [.crash, .stop]
-        case .handsOverBeforeStoring: [.isolation, .crashInPass, .powerLossInPass]
-        case .servesUnconfirmed: [.flushAtReturn]
+        case .takesCutForForgotten: [.isolation, .stop]
+        case .handsOverBeforeStoring: [.isolation, .slowDisk, .powerLoss]
+        case .servesUnconfirmed: [.crash]
         case .ignoresPr: [.cut, .split]
         case .skipsDrain, .keepsNothingAtDeadline: [.loss]
         case .ignoresUncovered, .deadlineAsksNobody: [.loss, .cut]
-        case .purgesWhileSeeding: [.longAbsence]
-        case .countsStandInsForAll: [.cut]
+        case .purgesWhileSeeding: [.slowDisk]
+        case .countsStandInsForAll: [.isolation, .slowDisk]
         case .dropsWhileRead, .coversSuccessors, .coversAtOnce, .actsInContests,
-            .coversWhatCameAfter, .purgeReusesActors:
+            .purgeReusesActors:
             [.delay]
         case .finerTreesMissStores: [.slowDisk]
         default: []

@@ -35,6 +35,8 @@ struct Plan {
     var movesPartitions = false
     /// What admins may want then; nil for the usual.
     var wishes: [Reshaping.Wish]?
+    /// Whether an admin flushes right after each crash.
+    var flushesAfterCrashes = false
     /// Whether a client scans and exports.
     var hasScans = false
     /// Whether there are clients of collections.
@@ -127,6 +129,15 @@ struct Plan {
         // An injected bug shows sooner in a run that has only what its kind and its needs ask for.
         if case .none = mistake { drawMix(seed) }
         if mistake.needs.contains(.focus) { focus(on: mistake.triggers, &random) }
+        if mistake.needs.contains(.quickPurges) { options.purgeRestMs = 100 }
+        if mistake.needs.contains(.longRun) { (steps, stepMsMax, faultOneIn) = (800, 20, 60) }
+        if mistake.needs.contains(.pauses) {
+            (wishes, keysPerKind, skewTenths) = ([.join, .pause, .pause], 12, 0)
+        }
+        if mistake.needs.contains(.missedFlushes) {
+            (flushesAfterCrashes, steps) = (true, 400)
+            (options.driftMsMax, options.weather.messageMs) = (1000, 30)
+        }
         if mistake.needs.contains(.contests) { keepToContests() }
         if movesPartitions { drawMoves(seed, mistake.needs) }
     }

@@ -42,7 +42,7 @@ extension PlantedBug {
         case .prunesLiveActors: [.acknowledgements, .nothingLost]
         case .flushKeepsMemory, .servesUnconfirmed: [.flushedStaysGone]
         case .standInGuesses: [.nobodyGuesses]
-        case .ignoresUncovered, .coversWhatCameAfter, .actsInContests, .coversAtOnce:
+        case .ignoresUncovered, .actsInContests, .coversAtOnce:
             [.plainCommands]
         // The key vanishes, for reads and for scans.
         case .coversSuccessors: [.plainCommands, .scansWhole]
@@ -95,12 +95,12 @@ extension PlantedBug {
         switch bug {
         case .forgetsVote: [.electionSafety]
         // Two majorities need not intersect, in elections or in commits.
-        case .sendsBeforeStoring, .trustsRestoredLog, .trustsFewAnswers, .changesVotersEarly,
-            .changesVotersAtOnce, .adoptsVotersLate:
+        case .sendsBeforeStoring, .trustsRestoredLog, .trustsFewAnswers, .adoptsVotersLate:
             [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety]
         case .ignoresLogAge, .countsLearners, .commitsEarlierTerms, .truncatesTooMuch,
             .confirmsTooMuch, .staleLeaderCommits:
             [.leaderCompleteness, .stateMachineSafety]
+        case .changesVotersEarly, .changesVotersAtOnce: [.votersChangeSafely]
         case .answersAnswers: [.wellFormedProtocol]
         default: []
         }

@@ -89,7 +89,7 @@ public struct PlantedBug: Sendable {
     /// What takes clients who send much at once, or flushes, is looked for where there are some.
     private static func kinds(for bug: InjectedBug) -> [RunKind] {
         switch bug {
-        case .coversSuccessors, .coversAtOnce, .coversWhatCameAfter,
+        case .coversSuccessors, .coversAtOnce,
             .actsInContests, .ignoresUncovered, .readsShowUnderWay, .overtakesInTurns,
             .loadsChangeOrder:
             [.pipelines]
@@ -172,7 +172,6 @@ public struct PlantedBug: Sendable {
         case .evictsUnwritten: ("what is not written yet is dropped from memory", 300)
         case .standInReusesActors: ("a fallback counts on under an actor of earlier lives", 300)
         case .ignoresUncovered: ("an overwrite leaves what its coordinator had not known", 5000)
-        case .coversWhatCameAfter: ("commands that read remove what came after they had", 5000)
         case .coversSuccessors: ("of two overwrites at once each removes what wins over it", 5000)
         case .actsInContests: ("commands build on what an overwrite may yet remove", 5000)
         case .coversAtOnce: ("what an overwrite leaves goes, though it may be later", 5000)

@@ -20,7 +20,6 @@ extension Request {
     /// that its own write does not supersede is then a later write.
     @inline(__always)
     func hasSeenAll(_ replicas: ReplicaSet, _ unreached: PlaceSet) -> Bool {
-        if injected(.coversWhatCameAfter) { return false }
         guard replicas.isHeldHere, needsRead(replicas) else { return false }
         let bounded = self.consistency.bounded(by: replicas.primaries)
         // With fewer primaries than r, fallbacks may have responded for some.
