@@ -31,7 +31,7 @@ def parse(arguments):
         "writes a Markdown report. Installs what is missing from Debian's packages and builds\n"
         "Martlet (release). Servers run on free loopback ports, in a directory that is removed\n"
         "at the end.\n"
-        "All sections take an hour and a half, with --quick about 15 minutes.",
+        "All sections take two hours, with --quick about 20 minutes.",
         epilog=f"Sections (default: all):\n{sections}\n\n"
         "Exit status: 0 measured (goals reached or not), 1 failed, 2 wrong usage.",
     )
@@ -142,6 +142,7 @@ def measure(options):
         compared=options.compare and options.compare.resolve(),
         records=options.record,
         keys=options.keys,
+        keeps=options.keep,
     )
     with server_directory(options) as directory:
         programs = Programs(binaries, Path(directory), options.martlet_option)

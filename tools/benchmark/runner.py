@@ -33,6 +33,7 @@ class Settings:
     compared: Path | None
     records: bool
     keys: int | None
+    keeps: bool
     connections: int = 50
 
     @property

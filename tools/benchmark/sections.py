@@ -5,6 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
+from . import datatypes
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -260,6 +261,8 @@ SECTIONS = {
     "etcd": Section("three nodes that sync every write, against three of etcd", etcd),
     "memory": Section("memory with a million values, and the time to start", memory),
     "ycsb": Section("YCSB A, B, C, D and F on three nodes", ycsb),
+    "types": Section(
+        "collections beside Kvrocks (on PATH, or $KVROCKS), and cost by size", datatypes.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
     "instructions": Section(
         "instructions a request, beside those recorded and another build's", instructions.measure),

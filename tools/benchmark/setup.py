@@ -7,7 +7,7 @@ from pathlib import Path
 # What it is compared with. What Martlet is built with, tools/setup knows.
 PACKAGES = {
     "etcd": ["etcd-server", "etcd-client"], "failover": [], "hints": [], "fairness": [],
-    "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [],
+    "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [], "types": ["redis-tools"],
     "instructions": ["valgrind", "binutils"], "client": ["valgrind", "redis-tools"],
     "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
 PACKAGES_DEFAULT = ["redis-server"]

@@ -1,0 +1,70 @@
+"""A Redis connection that checks replies, and never waits for one without a limit."""
+
+import socket
+from collections.abc import Sequence
+from typing import Any
+
+from . import servers
+
+# The older parts of tools/bench have no type annotations.
+serving: Any = servers
+
+Command = Sequence[str | int]
+REPLY_SECONDS_MAX = 30
+
+REFUSED = "refused"
+TOO_SLOW = "too slow"
+FAILED = "failed"
+
+
+class NotMeasured(Exception):
+    """Why there is no figure. `verdict` is short enough for a cell of a table."""
+
+    def __init__(self, verdict: str, reason: str) -> None:
+        super().__init__(f"{verdict}: {reason}")
+        self.verdict = verdict
+
+
+def encode(command: Command) -> bytes:
+    words = [str(word).encode() for word in command]
+    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
+
+
+class Connection:
+    """Cannot be used again after it has raised `NotMeasured`."""
+
+    def __init__(self, address: tuple[str, int]) -> None:
+        try:
+            self.socket = socket.create_connection(address, timeout=REPLY_SECONDS_MAX)
+        except OSError as error:
+            raise NotMeasured(FAILED, f"cannot connect: {error}") from error
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.stream = self.socket.makefile("rb")
+
+    def close(self) -> None:
+        self.stream.close()
+        self.socket.close()
+
+    def pipeline(self, commands: Sequence[Command]) -> list[Any]:
+        """Sends all commands before it reads, so their replies must be short."""
+        name = commands[0][0]
+        try:
+            self.socket.sendall(b"".join(map(encode, commands)))
+            return [self._reply() for _ in commands]
+        except TimeoutError as error:
+            reason = f"no reply to {name} in {REPLY_SECONDS_MAX} s"
+            raise NotMeasured(TOO_SLOW, reason) from error
+        except (OSError, ValueError) as error:
+            raise NotMeasured(FAILED, f"{name}: {error}") from error
+
+    def expect(self, command: Command, expected: object) -> None:
+        [reply] = self.pipeline([command])
+        if reply != expected:
+            raise NotMeasured(
+                FAILED, f"{command[0]} replied {reply!r:.80} instead of {expected!r:.80}")
+
+    def _reply(self) -> Any:
+        if self.stream.peek(1).startswith(b"-"):
+            error = self.stream.readline()[1:].decode(errors="replace").strip()
+            raise NotMeasured(REFUSED, f"`{error}`")
+        return serving.read_reply(self.stream)
