@@ -19,7 +19,7 @@ struct LogVerification: Sendable {
     var sinceNs: UInt64?
     var askNs: UInt64 = 0
     var answers: [Answer] = []
-    /// Nodes that have asked for its vote: it may have forgotten that they vote.
+    /// Nodes that have asked for its vote or led it: it may have forgotten that they vote.
     var candidates: [NodeNumber] = []
     /// Members no more: nothing that they know can matter.
     var departed: [NodeNumber] = []

@@ -231,6 +231,8 @@ public struct Raft: Sendable {
             if message.isLeaders { send(sender, .mismatched(previousIndex: 0, hint: 0)) }
             return
         }
+        // The leader's first snapshot may be older than the leader, and name only this node.
+        if message.isLeaders { doubt?.note(candidate: sender) }
         dispatch(message, from: sender, nowNs)
         settleDoubt(nowNs)
     }

@@ -214,6 +214,24 @@ import Testing
         #expect(cluster.leader != nil)
     }
 
+    @Test func `a snapshot that names it alone does not settle a doubt while another leads`() {
+        var stored = RaftStored.empty
+        stored.doubt()
+        var raft = Raft(node: number(1), stored: stored, seed: 1, limits: RaftLimits())
+        var effects: [Raft.Effect] = []
+        let first = RaftSnapshot(
+            position: LogPosition(index: 1, term: 0), electorate: Electorate(voters: [number(1)]),
+            state: [])
+        let bytes = first.encode()
+        let chunk = RaftMessage(
+            term: 3, .chunk(first.position, size: bytes.count, offset: 0, bytes))
+        raft.apply(.ticked, now: Now(monotonicNs: 1, wallMs: 0), into: &effects)
+        let later = Now(monotonicNs: 60_000_000_000, wallMs: 0)
+        raft.apply(.received(chunk, from: number(2)), now: later, into: &effects)
+        #expect(effects.contains(.restore(first)))
+        #expect(!raft.isSure)
+    }
+
     @Test func `marks and questions arrive as they were sent`() throws {
         let messages = [
             RaftMessage(term: 3, .appended(matchIndex: 4), isSure: false),
