@@ -130,12 +130,13 @@ import Testing
             .write(id: 5, key: key, wantsDurability: false, record: makeRecord(counter: 4)))
         replica.load(makeRecord(counter: 3))
         replica.commit()
-        #expect(replica.answers == [.wrote(id: 5, isDurable: false)])
+        #expect(replica.answers.isEmpty)
         for node: UInt16 in [2, 3] {
             replica.answer(.differs(id: id, record: makeRecord(counter: 3)), from: node)
         }
         replica.commit()
-        #expect(replica.replies == [.bulk([4])])
+        #expect(replica.answers == [.wrote(id: 5, isDurable: false)])
+        #expect(replica.replies == [.bulk([3])])
         let object = try Object(decoding: try #require(replica.records.last))
         #expect(object.visible(nowMs: 0)?.bytes == [4])
     }

@@ -62,6 +62,24 @@ import Testing
         #expect(value == [7])
     }
 
+    @Test mutating func `no load succeeds beside a repair, or outlives it`() throws {
+        _ = wait(1, awaitsRepair: true)
+        _ = store.finishLoad(1, .unreadable, &context)
+        _ = wait(3, awaitsRepair: true)
+        guard case .failed = store.finishLoad(2, .value(remote.encoded()), &context)?.outcome else {
+            throw Failure.unexpected
+        }
+        _ = wait(4, awaitsRepair: true)
+        store.finishRepair(of: key, remote, &context)
+        var waiters: [UInt64] = []
+        while let report = store.reports.take(&context) {
+            waiters += report.waiters.map(\.token.number)
+        }
+        #expect(waiters == [1, 3, 4])
+        let late = store.finishLoad(3, .unreadable, &context)
+        #expect(late == nil)
+    }
+
     @Test(arguments: [(100_000, 1_000_000), (500_000, 560_000)] as [(UInt64, UInt64)])
     mutating func `the timestamp bound survives a step back of up to twice the drift bound`(
         backMs: UInt64, boundMs: UInt64

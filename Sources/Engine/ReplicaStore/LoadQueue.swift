@@ -79,6 +79,14 @@ struct LoadQueue: Sendable {
         return (load.key, load.waiters)
     }
 
+    /// Ends the key's load, if there is one, and lets its waiters wait for the key's repair.
+    mutating func joinRepair(of key: ObjectKey) {
+        guard let index = awaitingRepair.firstIndex(where: { $0.key == key }),
+            let load = numbers[key].flatMap({ take($0) })
+        else { return }
+        awaitingRepair[index].waiters += load.waiters
+    }
+
     /// Takes some waiters from a load. The others keep waiting.
     mutating func cancel(_ number: UInt64, where isCancelled: (WaiterToken) -> Bool) -> [LoadWaiter]
     {

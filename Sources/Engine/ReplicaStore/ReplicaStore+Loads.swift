@@ -51,11 +51,9 @@ extension ReplicaStore {
     ) -> LoadResult? {
         guard let (key, waiting) = loads.take(token) else { return nil }
         let sinceNs = waiting[0].sinceNs
-        // A repair has brought the key in meanwhile.
-        if let handle = cache.find(key) {
-            pin(handle)
-            return LoadResult(
-                key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
+        // A read may succeed after one has failed, but the repair would overwrite what followed.
+        if loads.awaitingRepair.contains(where: { $0.key == key }) {
+            return holdForRepair(key, waiting, &context)
         }
         var object = Object()
         var digest = KeyMark.none
@@ -121,6 +119,8 @@ extension ReplicaStore {
 
     /// Replaces an unreadable record by the merge of enough other replicas' copies.
     mutating func finishRepair(of key: ObjectKey, _ object: Object, _ context: inout ShardContext) {
+        // A load in flight has read the old record, and would start another repair.
+        loads.joinRepair(of: key)
         endRepair(of: key, .loaded(replaceUnreadable(key, object, &context)), &context)
     }
 

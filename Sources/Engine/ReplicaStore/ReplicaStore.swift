@@ -370,13 +370,7 @@ struct ReplicaStore: Sendable {
         _ key: ObjectKey, _ object: Object, _ context: inout ShardContext
     ) -> CacheHandle {
         context.counters.recordsRepaired += 1
-        if let handle = cache.find(key) {
-            // A later load has succeeded, and may have been followed by writes.
-            pin(handle)
-            _ = merge(
-                Delta(head: object, headRecord: object.encoded()), into: handle, .pushed, &context)
-            return handle
-        }
+        invariant(peek(key) == nil, "a key was loaded while it was being repaired")
         let handle = cache.insert(key, object, writtenBatch: context.batches.written)
         pin(handle)
         invalidateTrees(at: key.position)
