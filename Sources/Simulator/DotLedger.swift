@@ -22,6 +22,9 @@ struct DotLedger {
         var value: [UInt8]?
         /// What the event's object had seen, its own dot included.
         var context: CausalContext
+        /// For a fallback's write, which is first seen merged with the stored hint: the values
+        /// that it stood beside there, and so may not have seen.
+        var beside: [Dot] = []
         var origin: Origin
     }
 
@@ -87,7 +90,10 @@ struct DotLedger {
     mutating func noteHint(
         _ key: ObjectKey, _ object: Object, by node: NodeNumber, _ origin: Origin
     ) {
-        for dot in newDots(of: node, in: object, key) { noteWrite(key, dot, object, origin) }
+        for dot in newDots(of: node, in: object, key) {
+            noteWrite(key, dot, object, origin)
+            facts[Event(key: key, dot: dot)]?.beside = object.entries.map(\.dot)
+        }
         noteStore(key, object)
     }
 

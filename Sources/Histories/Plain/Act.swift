@@ -29,6 +29,13 @@ struct Act {
         return record.readsStrictly && (!mayHaveWritten || record.writesStrictly)
     }
 
+    var isDeletion: Bool {
+        switch command {
+        case .getDelete, .delete, .deleteUnchanged: true
+        default: false
+        }
+    }
+
     /// Whether what was there before it is gone after it.
     var overwrites: Bool {
         switch command {

@@ -159,11 +159,12 @@ public struct PlainJudge {
     }
 
     /// Commands that a flush met: it drops what they had written, which others may have seen, and
-    /// they write once more.
+    /// they write once more. A deletion may find nothing the second time.
     private func remade(_ acts: [Act]) -> [Explanation.Step] {
         let flushes = acts.filter { $0.command == .flush }.map(\.record)
         return acts.filter { act in
-            act.mayHaveWritten && act.command != .flush && act.record.calledNs < damagedNs
+            (act.mayHaveWritten || act.isDeletion && !act.record.isRefused) && act.command != .flush
+                && act.record.calledNs < damagedNs
                 && flushes.contains {
                     act.record.calledNs <= $0.endNs && $0.calledNs <= act.record.endNs
                 }

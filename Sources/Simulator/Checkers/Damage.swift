@@ -54,6 +54,10 @@ struct Damage {
 
     func hasCorruption(on node: Int) -> Bool { corrupted[node] != nil }
 
+    func wasPutBack(_ key: ObjectKey, on node: Int) -> Bool {
+        events[key]?.contains { $0.node == node && $0.cause == .putBack } ?? false
+    }
+
     func isCorrupted(_ key: ObjectKey, on node: Int) -> Bool {
         corrupted[node]?.contains(key) ?? false
     }

@@ -19,9 +19,8 @@ final class MemoryChecker: Checker {
         case .ended(let node):
             due[node] = nil
             filled.remove(node)
-        case .followed(let node, let topology):
-            let number = scene.cluster[node].number
-            if topology.transfers.contains(where: { $0.newcomer == number }) { filled.insert(node) }
+        case .started(let node): note(scene.cluster[node].disk.facts.topology, at: node, scene)
+        case .followed(let node, let topology): note(topology, at: node, scene)
         case .doubted(let node):
             if let count = due[node], count > 0 {
                 due[node] = count - 1
@@ -34,6 +33,13 @@ final class MemoryChecker: Checker {
             let name = scene.cluster[node].name
             scene.fail(self, "\(name) doubts what it knows, and has lost nothing")
         default: break
+        }
+    }
+
+    private func note(_ topology: Topology?, at node: Int, _ scene: Scene) {
+        let number = scene.cluster[node].number
+        if topology?.transfers.contains(where: { $0.newcomer == number }) == true {
+            filled.insert(node)
         }
     }
 }

@@ -49,6 +49,9 @@ final class PurgeChecker: Checker {
         {
             return scene.excuse(self, "past its deadline, and not purged there yet")
         }
+        if scene.replicas(of: key) == [node], scene.damage.wasPutBack(key, on: node) {
+            return scene.excuse(self, "the only replica was restored")
+        }
         let name = scene.cluster[node].name
         scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")
     }

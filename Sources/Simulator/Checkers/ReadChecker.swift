@@ -133,6 +133,7 @@ extension Scene {
         if let value = fact.value, let seen = history.writer(of: value)?.seen {
             return seen.contains(earlier)
         }
+        if fact.beside.contains(earlier) { return nil }
         return fact.value == nil && Workload.Kind(of: key) == .siblings ? nil : true
     }
 }
