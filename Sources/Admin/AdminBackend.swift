@@ -21,7 +21,7 @@ public protocol AdminBackend: Sendable {
     /// Makes the keyspace, or changes what is named of it, and returns once that is made. Keys
     /// get another n by a plan, afterwards.
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
     /// What it would mean to go on without these members, named by numbers or ids.

@@ -18,19 +18,25 @@ extension AdminRouter {
             log.info("keyspace unset", ["prefix": prefixText])
             return .json(report.json)
         }
-        let (quorums, n) = try policy(in: request.body)
-        let report = try backend.setKeyspace(prefix: prefix, quorums, n: n)
+        let (quorums, n, mode) = try policy(in: request.body)
+        let report = try backend.setKeyspace(prefix: prefix, quorums, n: n, mode: mode)
         log.info("keyspace set", ["prefix": prefixText, "quorums": .describing(quorums)])
         if let n {
             let text = n.number.map(String.init) ?? "DEFAULT"
             log.info(
                 "keyspace replication factor changed", ["prefix": prefixText, "n": .text(text)])
         }
+        if let mode {
+            let text = mode.mode?.rawValue ?? "DEFAULT"
+            log.info("keyspace mode changed", ["prefix": prefixText, "mode": .text(text)])
+        }
         return .json(report.json)
     }
 
-    /// Reads `{"n": 2, "r": 1, "w": "QUORUM"}`.
-    private func policy(in body: [UInt8]) throws(AdminError) -> (Quorums, Keyspace.Replicas?) {
+    /// Reads `{"n": 2, "r": 1, "w": "QUORUM", "mode": "available"}`.
+    private func policy(in body: [UInt8]) throws(AdminError) -> (
+        Quorums, Keyspace.Replicas?, Keyspace.Mode?
+    ) {
         let members: [JSON.Member]
         do throws(JSON.ParsingError) {
             members = try JSON(parsing: body).members
@@ -38,25 +44,38 @@ extension AdminRouter {
             throw .refused("the body is not valid JSON: \(error)")
         }
         guard !members.isEmpty else {
-            throw .refused("the body must set at least one of n, r, w, pr, pw or dw")
+            throw .refused("the body must set at least one of n, r, w, pr, pw, dw or mode")
         }
         var quorums = Quorums()
         var n: Keyspace.Replicas?
+        var mode: Keyspace.Mode?
         for member in members {
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
             guard member.name != "n" else {
                 n = try replicas(text)
                 continue
             }
+            guard member.name != "mode" else {
+                mode = try self.mode(text)
+                continue
+            }
             guard let name = Quorums.Name.allCases.first(where: { $0.text == member.name }) else {
-                throw .refused("unknown field '\(member.name)': use n, r, w, pr, pw or dw")
+                throw .refused("unknown field '\(member.name)': use n, r, w, pr, pw, dw or mode")
             }
             guard let quorum = Quorum(Array(text.utf8)) else {
                 throw .refused("'\(member.name)': \(Quorum.expectation)")
             }
             quorums[name] = quorum
         }
-        return (quorums, n)
+        return (quorums, n, mode)
+    }
+
+    private func mode(_ text: String) throws(AdminError) -> Keyspace.Mode {
+        if text.uppercased() == "DEFAULT" { return .default }
+        guard let mode = ConsistencyMode(rawValue: text.lowercased()) else {
+            throw .refused("'mode' must be ordered, available or DEFAULT")
+        }
+        return .mode(mode)
     }
 
     private func replicas(_ text: String) throws(AdminError) -> Keyspace.Replicas {

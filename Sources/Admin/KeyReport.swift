@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletPlacement
 
 /// `GET /v1/explain?key=…`: where a key lives, and what each of its replicas has of it.
 public struct KeyReport: Sendable {
@@ -83,6 +84,8 @@ public struct KeyReport: Sendable {
     public var hints: [Hint]
     /// The prefix of the keyspace that it belongs to; nil without one.
     public var keyspace: [UInt8]?
+    /// The mode that applies at the node that was asked.
+    public var mode = ConsistencyMode.ordered
     /// What requests on it run under, when they and their connections ask for nothing else.
     public var quorums: QuorumReport
 
@@ -103,7 +106,7 @@ public struct KeyReport: Sendable {
 
     /// Scripted against: names may be added, never changed.
     ///
-    ///     {"key", "key_hex", "slot", "position", "partition", "keyspace", "keyspace_hex",
+    ///     {"key", "key_hex", "slot", "position", "partition", "keyspace", "keyspace_hex", "mode",
     ///      "quorums": {"r", "w", "pr", "pw", "dw"}, "agree",
     ///      "replicas": [{"number", "client_address", "zone", "reachable", "state", "error",
     ///                    "context", "digest", "type", "siblings", "tombstone", "value_bytes",
@@ -127,6 +130,7 @@ public struct KeyReport: Sendable {
             "partition": .integer(partition),
             "keyspace": keyspace.map(JSON.readable) ?? nil,
             "keyspace_hex": keyspace.map(JSON.hexadecimal) ?? nil,
+            "mode": .string(mode.rawValue),
             "quorums": quorums.json,
             "agree": .bool(agree),
             "replicas": .array(replicas.map(\.json)),

@@ -1,6 +1,6 @@
 public import MartletEssentials
 public import MartletMembership
-internal import MartletPlacement
+public import MartletPlacement
 
 /// `GET /v1/keyspaces`: the keyspaces of the cluster, as the node that was asked knows them. Also
 /// what a change is answered.
@@ -10,6 +10,7 @@ public struct KeyspaceReport: Sendable {
     public var n: Int
     /// What the node that was asked is set to: for all that no keyspace decides.
     public var settings: QuorumReport
+    public var mode = ConsistencyMode.ordered
     /// Ascending by prefix.
     public var keyspaces: [Keyspace]
     /// What the settings come to for keys with another n; nil: the same.
@@ -29,20 +30,22 @@ public struct KeyspaceReport: Sendable {
 
     /// Scripted against: names may be added, never changed.
     ///
-    ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt"},
-    ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt"}],
+    ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
+    ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
+    ///                     "mode"}],
     ///      "moving"}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
-    /// yet. `doubt` says what reads may miss, or is null.
+    /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
             "epoch": .exact(epoch),
             "n": .integer(n),
-            "settings": .object(settings.json.members + [doubt]),
+            "settings": .object(
+                settings.json.members + [doubt, JSON.Member("mode", .string(mode.rawValue))]),
             "keyspaces": .array(keyspaces.map { row($0) }),
             "moving": .bool(isMoving),
         ]
@@ -62,6 +65,7 @@ public struct KeyspaceReport: Sendable {
         numbers.r = keyspace.quorums.r?.count(of: n) ?? numbers.r
         numbers.w = keyspace.quorums.w?.count(of: n) ?? numbers.w
         members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))
+        members.append(JSON.Member("mode", keyspace.mode.map { .string($0.rawValue) } ?? .null))
         return .object(members)
     }
 

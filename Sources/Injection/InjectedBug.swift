@@ -61,6 +61,18 @@ public enum InjectedBug: CaseIterable, Sendable {
     /// Writes ignore pw, or reads ignore pr.
     case ignoresPw
     case ignoresPr
+    /// An arbiter grants an exclusive lock while another is held.
+    case sharesExclusiveLocks
+    /// While a partition moves, a coordinator locks only the arbiter of the replicas that it reads.
+    case locksOneArbiter
+    /// A replica grants a lock while its own SET of the key is in flight.
+    case locksBesideOverwrites
+    /// A SET ignores the locks on its key.
+    case overwritesLockedKeys
+    /// A lock's release overtakes the write that was made under it.
+    case unlocksBeforeWriting
+    /// A transaction releases a watched key's lock after checking its version.
+    case releasesWatchedKeys
     /// GET reads only the coordinator's copy.
     case getAsksNobody
     /// DEL and GETDEL read only the coordinator's copy.

@@ -15,6 +15,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let collections = FeatureLevel(rawValue: 3)
     /// Keys in other databases than 0.
     public static let databases = collections
+    /// Lock messages, and a keyspace's mode.
+    public static let orderedMode = collections
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -61,6 +63,7 @@ extension TopologyChange {
     /// The lowest cluster level at which this change may be proposed.
     public var requiredLevel: FeatureLevel {
         switch self {
+        case .setKeyspace(_, _, _, .some): .orderedMode
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

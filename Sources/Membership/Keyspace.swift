@@ -12,6 +12,15 @@ public struct Keyspace: Hashable, Sendable {
         public var number: Int? { if case .number(let n) = self { n } else { nil } }
     }
 
+    /// What an admin may say of its mode.
+    public enum Mode: Hashable, Sendable {
+        case mode(ConsistencyMode)
+        /// Each node's setting.
+        case `default`
+
+        public var mode: ConsistencyMode? { if case .mode(let mode) = self { mode } else { nil } }
+    }
+
     /// A prefix names what keys are used for, and is typed by people. The length fits one byte.
     public static let prefixSizeMax = 255
 
@@ -21,8 +30,13 @@ public struct Keyspace: Hashable, Sendable {
     public internal(set) var quorums: Quorums
     /// Replicas that its keys have, or will when the plan is over; nil for as many as other keys.
     public internal(set) var n: Int?
+    /// Nil where the setting of the coordinator decides.
+    public internal(set) var mode: ConsistencyMode?
 
-    public init(prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil) {
+    public init(
+        prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil
+    ) {
+        self.mode = mode
         self.prefix = prefix
         self.n = n
         self.quorums = Quorums()

@@ -9,6 +9,7 @@ internal import MartletPlacement
 //     field:      tag (1), value
 //                 1 r, 2 w, 3 pr, 4 pw, 5 dw    a quorum's code (1): see Quorum.swift
 //                 6 n                           the number (1); in a change, 0 for the cluster's
+//                 7 mode                        1 ordered, 2 available; in a change, 0 for none
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -19,7 +20,10 @@ extension Keyspaces {
         bytes.appendVarint(UInt64(count))
         for keyspace in all {
             bytes.appendSized(keyspace.prefix)
-            Policy(quorums: keyspace.quorums, n: keyspace.n.map { .number($0) }).encode(
+            Policy(
+                quorums: keyspace.quorums, n: keyspace.n.map { .number($0) },
+                mode: keyspace.mode.map { .mode($0) }
+            ).encode(
                 into: &bytes)
         }
     }
@@ -34,7 +38,10 @@ extension Keyspaces {
                 throw .invalid("keyspaces not ascending")
             }
             let policy = try Policy(from: &reader)
-            all.append(Keyspace(prefix: prefix, quorums: policy.quorums, n: policy.n?.number))
+            all.append(
+                Keyspace(
+                    prefix: prefix, quorums: policy.quorums, n: policy.n?.number,
+                    mode: policy.mode?.mode))
         }
         self.init(ascending: all)
     }
@@ -44,29 +51,40 @@ extension Keyspaces {
 struct Policy {
     var quorums = Quorums()
     var n: Keyspace.Replicas?
+    var mode: Keyspace.Mode?
 }
 
 extension Policy {
     private static let nTag: UInt8 = 6
+    private static let modeTag: UInt8 = 7
+    /// By their codes.
+    private static let modes: [Keyspace.Mode] = [.default, .mode(.ordered), .mode(.available)]
 
     func encode(into bytes: inout [UInt8]) {
         let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }
-        bytes.appendVarint(UInt64(fields.count + (n == nil ? 0 : 1)))
+        bytes.appendVarint(UInt64(fields.count + (n == nil ? 0 : 1) + (mode == nil ? 0 : 1)))
         for name in fields {
             guard let quorum = quorums[name] else { continue }
             bytes.append(name.rawValue)
             bytes.append(quorum.code)
         }
         if let n { bytes += [Self.nTag, UInt8(clamping: n.number ?? 0)] }
+        if let code = mode.flatMap(Self.modes.firstIndex) { bytes += [Self.modeTag, UInt8(code)] }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         var previous: UInt8 = 0
-        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 1)) {
+        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 2)) {
             let tag = try reader.readByte()
             guard tag > previous else { throw .invalid("policy") }
             previous = tag
+            if tag == Self.modeTag {
+                let code = Int(try reader.readByte())
+                guard code < Self.modes.count else { throw .invalid("mode") }
+                mode = Self.modes[code]
+                continue
+            }
             guard let name = Quorums.Name(rawValue: tag) else {
                 guard tag == Self.nTag else { throw .invalid("policy") }
                 let number = Int(try reader.readByte())

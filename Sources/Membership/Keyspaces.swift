@@ -41,6 +41,11 @@ public struct Keyspaces: Hashable, Sendable {
         finder.index(of: key).map { (all[$0].quorums, all[$0].n) }
     }
 
+    /// Nil if the key has no keyspace, or that sets no mode.
+    public func mode(of key: [UInt8]) -> ConsistencyMode? {
+        isEmpty ? nil : finder.index(of: key).flatMap { all[$0].mode }
+    }
+
     public func keyspace(of key: [UInt8]) -> Keyspace? { finder.index(of: key).map { all[$0] } }
 
     private func firstIndex(notBefore prefix: [UInt8]) -> Int {
@@ -50,10 +55,14 @@ public struct Keyspaces: Hashable, Sendable {
     // MARK: Changing
 
     /// Makes the keyspace, or changes what is named of it.
-    mutating func set(_ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil) {
+    mutating func set(
+        _ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil,
+        mode: Keyspace.Mode? = nil
+    ) {
         var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
         keyspace.set(quorums)
         if let n { keyspace.n = n.number }
+        if let mode { keyspace.mode = mode.mode }
         put(keyspace, at: prefix)
     }
 
@@ -79,5 +88,12 @@ public struct Keyspaces: Hashable, Sendable {
             return "the cluster has reached the limit of \(Self.countMax) keyspaces"
         }
         return all.lazy.compactMap { $0.defect(n: n) }.first
+    }
+}
+
+extension Topology {
+    /// The mode of a key at a node with this setting. Older builds know no locks.
+    public func mode(of key: [UInt8], otherwise setting: ConsistencyMode) -> ConsistencyMode {
+        featureLevel < .orderedMode ? .available : keyspaces.mode(of: key) ?? setting
     }
 }

@@ -64,10 +64,10 @@ extension TopologyChange {
             bytes.append(Kind.weigh.rawValue)
             id.encode(into: &bytes)
             bytes.appendVarint(UInt64(weight))
-        case .setKeyspace(let prefix, let quorums, let n):
+        case .setKeyspace(let prefix, let quorums, let n, let mode):
             bytes.append(Kind.setKeyspace.rawValue)
             bytes.appendSized(prefix)
-            Policy(quorums: quorums, n: n).encode(into: &bytes)
+            Policy(quorums: quorums, n: n, mode: mode).encode(into: &bytes)
         case .unsetKeyspace(let prefix):
             bytes.append(Kind.unsetKeyspace.rawValue)
             bytes.appendSized(prefix)
@@ -124,7 +124,7 @@ extension TopologyChange {
         case .setKeyspace:
             let prefix = try reader.readSized(max: Keyspace.prefixSizeMax)
             let policy = try Policy(from: &reader)
-            self = .setKeyspace(prefix: prefix, policy.quorums, n: policy.n)
+            self = .setKeyspace(prefix: prefix, policy.quorums, n: policy.n, mode: policy.mode)
         case .unsetKeyspace:
             self = .unsetKeyspace(prefix: try reader.readSized(max: Keyspace.prefixSizeMax))
         case .rezone:

@@ -25,7 +25,8 @@ public enum TopologyChange: Hashable, Sendable {
     /// For the plan with this number, and no other.
     case steer(MovePlan.Order, plan: UInt64)
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
-    case setKeyspace(prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil)
+    case setKeyspace(
+        prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
     /// Raises the cluster's feature level, once every member has durably committed to it.
@@ -73,7 +74,7 @@ extension Topology {
             holders.contains { number in
                 member(number).map { change.forgotten.contains($0.id) } ?? false
             }
-        case .setKeyspace(let prefix, _, _), .unsetKeyspace(let prefix):
+        case .setKeyspace(let prefix, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers: false
         }
@@ -81,8 +82,8 @@ extension Topology {
 
     func keyspaces(after change: TopologyChange) -> Keyspaces {
         var next = keyspaces
-        if case .setKeyspace(let prefix, let quorums, let n) = change {
-            next.set(prefix, quorums, n: n)
+        if case .setKeyspace(let prefix, let quorums, let n, let mode) = change {
+            next.set(prefix, quorums, n: n, mode: mode)
         }
         if case .unsetKeyspace(let prefix) = change { next.unset(prefix) }
         return next

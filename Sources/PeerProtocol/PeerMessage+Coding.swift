@@ -1,15 +1,17 @@
 public import MartletEssentials
 
 // On the wire. Never reorder or reuse. Each message is a kind byte and its fields; `id` is a
-// varint, a key is its position (u64, little endian) and its bytes (varint length first). Writes
-// and checks have the sender's patience in ms after the id (varint; 2^32 - 1: unlimited). Flags are
-// bits of one byte, in the order in which `PeerMessage` names them.
+// varint, a key is its position (u64, little endian) and its bytes (varint length first). Writes,
+// checks and locks have the sender's timeout in ms after the id (varint; 2^32 - 1: unlimited).
+// Flags are bits of one byte, in the order in which `PeerMessage` names them.
 
 private enum Kind {
     static let write: UInt8 = 1
     static let check: UInt8 = 2
     static let forward: UInt8 = 3
     static let execute: UInt8 = 4
+    static let lock: UInt8 = 5
+    static let unlock: UInt8 = 6
     static let hint: UInt8 = 8
     static let handoff: UInt8 = 9
     static let hintsWanted: UInt8 = 10
@@ -48,6 +50,14 @@ extension PeerMessage {
         case .check(let id, let key, let fingerprint, let patienceMs):
             Self.encode(Kind.check, id, patienceMs, key, into: &bytes)
             bytes.appendLittleEndian(fingerprint)
+        case .lock(let id, let key, let isExclusive, let fingerprint, let patienceMs):
+            Self.encode(Kind.lock, id, patienceMs, key, into: &bytes)
+            bytes.append(isExclusive ? 1 : 0)
+            bytes.appendLittleEndian(fingerprint)
+        case .unlock(let id, let key):
+            bytes.append(Kind.unlock)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
         case .forward(let id, let consistency, let arguments):
             bytes.append(Kind.forward)
             bytes.appendVarint(id)
@@ -159,7 +169,8 @@ extension PeerMessage {
             bytes.appendVarint(windowBytes)
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
-        case .write, .tree, .treeTold, .epochWanted, .check, .forward, .execute, .wrote,
+        case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
+            .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -209,6 +220,15 @@ extension PeerMessage {
             let key = try PeerKey(from: &reader)
             let fingerprint: UInt64 = try reader.readLittleEndian()
             self = .check(id: id, key: key, fingerprint: fingerprint, patienceMs: patienceMs)
+        case Kind.lock:
+            let patienceMs = try reader.readPatience()
+            let key = try PeerKey(from: &reader)
+            let isExclusive = try reader.readFlag()
+            let fingerprint: UInt64 = try reader.readLittleEndian()
+            self = .lock(
+                id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
+                patienceMs: patienceMs)
+        case Kind.unlock: self = .unlock(id, try PeerKey(from: &reader))
         case Kind.forward:
             let consistency = try PeerConsistency(from: &reader)
             let arguments = try reader.readArguments()

@@ -29,6 +29,11 @@ public enum PeerMessage: Sendable, Equatable {
     /// Do you hold the object with this fingerprint? Answer `same` or `differs`.
     case check(
         id: UInt64, key: PeerKey, fingerprint: UInt64, patienceMs: UInt32 = unlimitedPatienceMs)
+    /// Lock this key, and then answer as to `check`. The lock lasts until `unlock`, and at most for
+    /// `patienceMs`. From feature level 3 on.
+    case lock(id: UInt64, key: PeerKey, isExclusive: Bool, fingerprint: UInt64, patienceMs: UInt32)
+    /// Release the lock that the request with this ID has asked for. It has no response.
+    case unlock(UInt64, PeerKey)
     /// Coordinate this command; answer `forwarded`.
     case forward(id: UInt64, consistency: PeerConsistency, arguments: [[UInt8]])
     /// Carry out this command, which asks about what the receiver holds; answer `executed`.
@@ -62,7 +67,7 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .hintsKept, .epochTold, .executed, .control:
+            .lock, .unlock, .hintsKept, .epochTold, .executed, .control:
             nil
         }
     }
@@ -74,9 +79,11 @@ public enum PeerMessage: Sendable, Equatable {
     public var requestID: UInt64? {
         switch self {
         case .write(let id, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
-            .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _):
+            .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
+            .lock(let id, _, _, _, _):
             id == 0 ? nil : id
-        case .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside, .handedOver, .hintsKept,
+        case .unlock, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside, .handedOver,
+            .hintsKept,
             .treeTold,
             .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             nil
@@ -86,9 +93,12 @@ public enum PeerMessage: Sendable, Equatable {
     /// How long the sender waits for the answer, from the request's arrival on; 0: no longer.
     public var patienceMs: UInt32 {
         switch self {
-        case .write(_, _, _, _, let patienceMs, _), .check(_, _, _, let patienceMs): patienceMs
+        case .write(_, _, _, _, let patienceMs, _), .check(_, _, _, let patienceMs),
+            .lock(_, _, _, _, let patienceMs):
+            patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote,
+        case .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute,
+            .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:
@@ -107,10 +117,15 @@ public enum PeerMessage: Sendable, Equatable {
                 patienceMs: left, wantsUncovered: wantsUncovered)
         case .check(let id, let key, let fingerprint, _):
             return .check(id: id, key: key, fingerprint: fingerprint, patienceMs: left)
+        case .lock(let id, let key, let isExclusive, let fingerprint, _):
+            return .lock(
+                id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
+                patienceMs: left)
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote,
+        case .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute,
+            .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

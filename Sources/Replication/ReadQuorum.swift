@@ -81,6 +81,7 @@ public struct ReadQuorum: Sendable {
     private let primaries: UInt8
     private var order: PlaceList
     private var part = Part.asking
+    private var isHeld = false
     private var asked = PlaceSet()
     private var pending = PlaceSet()
     private var repairing = PlaceSet()
@@ -162,6 +163,7 @@ public struct ReadQuorum: Sendable {
                 part = .decided
                 return .answer
             }
+            guard !isHeld else { return .none }
             part = .merging
             return .merge
         }
@@ -201,6 +203,15 @@ public struct ReadQuorum: Sendable {
         asked.insert(place)
         pending.insert(place)
         return .ask(place)
+    }
+
+    /// Keeps the read from merging until `resume`, however many replicas have answered.
+    public mutating func hold() { isHeld = true }
+
+    /// Ends `hold`, and says what to do next, as `advance` does.
+    public mutating func resume() -> Effect {
+        isHeld = false
+        return advance()
     }
 
     /// Goes on after `.merge`: the replicas `behind` have answered with less than the merged object

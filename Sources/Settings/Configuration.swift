@@ -55,6 +55,7 @@ public struct Configuration: Sendable, Equatable {
 
     // Replication.
     public internal(set) var n = 0
+    public internal(set) var consistencyMode = ConsistencyMode.ordered
     public internal(set) var r = Quorum.quorum
     public internal(set) var w = Quorum.quorum
     public internal(set) var pr = 0

@@ -56,6 +56,16 @@ extension Setting {
             interval.
             """),
         Setting(
+            .replication, "consistency-mode", \.consistencyMode, Choice(), default: "ordered",
+            agreement: .same,
+            "whether commands on a key exclude each other across nodes",
+            """
+            With 'ordered', commands that depend on a key's value lock it at its replicas, so they
+            are linearizable while all nodes are up. With 'available' they cost less, but two racing
+            SET NX may both succeed. Both stay writable when nodes fail. Overridden by a keyspace
+            (`martletctl keyspace`).
+            """),
+        Setting(
             .replication, "request-timeout-ms", \.requestTimeoutMs,
             TimeSpan(.milliseconds, 10...600_000), default: "1000", isChangeable: true,
             "time that a request waits for its replicas",

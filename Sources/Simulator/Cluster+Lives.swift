@@ -34,6 +34,7 @@ extension Cluster {
             driftMsMax: options.driftMsMax, trustHorizonMs: horizonMs,
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
+        settings.mode = options.mode
         settings.hintBytesMax = options.hintBytesMax
         settings.hintAgeMsMax = options.hintAgeMsMax
         settings.purgeRestNs = UInt64(options.purgeRestMs) * 1_000_000

@@ -2,6 +2,7 @@ internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPlacement
 
 /// What a simulated cluster is like.
 struct ClusterOptions {
@@ -11,6 +12,7 @@ struct ClusterOptions {
     var partitions = 64
     /// What the nodes' settings say.
     var consistency = Consistency(r: 2, w: 2, timeoutMs: 1000)
+    var mode = ConsistencyMode.ordered
     /// Failure domains, dealt out in turn; 0 for none.
     var zones = 0
     /// `wal-sync always`; else synced every second, and when somebody asks.

@@ -121,7 +121,10 @@ struct Mail {
         let ms = isStraggler ? Weather.stragglerMsMax : cluster.weather.messageMs
         let delayNs = cluster.random.durationNs(upToMs: ms)
         cluster.slowestMessageNs = max(cluster.slowestMessageNs, delayNs)
-        let arrivalNs = max(cluster.timeNs + delayNs, leastNs)
+        var arrivalNs = max(cluster.timeNs + delayNs, leastNs)
+        if cluster.weather.keepsOrder {
+            arrivalNs = cluster.network.enqueue(envelope, dueNs: arrivalNs)
+        }
         cluster.plan(.arrival(envelope), inNs: arrivalNs - cluster.timeNs)
         return arrivalNs
     }
@@ -190,7 +193,7 @@ struct Mail {
         let sharding = cluster.sharding(of: index)
         switch request {
         case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
-            .hintsWanted(_, let key):
+            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key):
             return sharding.shard(of: Position(rawValue: key.position))
         case .tree(_, let question):
             return sharding.shard(of: Position(rawValue: question.position))

@@ -44,6 +44,26 @@ struct Network {
     /// What a rule holds back, in the order in which it was sent.
     private(set) var held: [Envelope] = []
 
+    /// One direction of a connection.
+    private struct Stream: Hashable {
+        let way: Way
+        let opener: Int
+        let shard: Int
+    }
+
+    /// When each stream's last frame arrives. Looked up and never iterated.
+    private var lastArrivalsNs: [Stream: UInt64] = [:]
+
+    /// When a frame arrives that must not overtake those before it.
+    mutating func enqueue(_ envelope: Envelope, dueNs: UInt64) -> UInt64 {
+        let stream = Stream(
+            way: Way(from: envelope.from, to: envelope.to), opener: envelope.connection.opener,
+            shard: envelope.connection.shard)
+        let arrivalNs = max(dueNs, lastArrivalsNs[stream] ?? 0)
+        lastArrivalsNs[stream] = arrivalNs
+        return arrivalNs
+    }
+
     func isCut(_ one: Int, _ other: Int) -> Bool { cuts[Self.pair(one, other)] }
 
     mutating func cut(_ one: Int, _ other: Int) {

@@ -4,6 +4,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// What happened since it was last taken.
 struct Trace {
@@ -93,6 +94,10 @@ struct Trace {
         case .check(let id, let key, _, _):
             keys[id] = key.bytes
             return "check \(Text.show(key.bytes))"
+        case .lock(let id, let key, let isExclusive, _, _):
+            keys[id] = key.bytes
+            return "lock \(Text.show(key.bytes))" + (isExclusive ? ", exclusively" : "")
+        case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .hint(let id, let target, let key, let wantsDurability, let record):
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)
@@ -134,8 +139,10 @@ struct Trace {
             switch try ControlMessage(decoding: bytes) {
             case .joinRequest: return "let me join"
             case .propose(_, .join): return "propose a join"
-            case .propose(_, .setKeyspace(let prefix, let quorums, let n)):
-                let replicas = n.map { " n \($0.number ?? 0)" } ?? ""
+            case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode)):
+                let replicas =
+                    (n.map { " n \($0.number ?? 0)" } ?? "")
+                    + (mode.map { " \($0.mode?.rawValue ?? "default")" } ?? "")
                 return "propose keyspace \(Text.show(prefix)): \(quorums)\(replicas)"
             case .propose(_, .unsetKeyspace(let prefix)):
                 return "propose no keyspace \(Text.show(prefix))"

@@ -17,6 +17,8 @@ struct Weather {
     var stragglerOneIn: Int?
     /// One message in so many arrives twice. TCP does not repeat, but nobody relies on that.
     var duplicateOneIn: Int?
+    /// Whether a connection's frames arrive in order, as over TCP. Only locks rely on that.
+    var keepsOrder = false
 
     /// How late such a message is at most, in ms.
     static let stragglerMsMax = 3000

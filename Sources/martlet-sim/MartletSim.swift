@@ -41,10 +41,10 @@ internal import MartletSimulator
 
     private static func runOne(_ seed: UInt64, _ options: Options) throws(Failure) -> ExitStatus {
         let bug = try options.bug.map { name throws(Failure) in try BugHunt.bug(named: name) }
-        var result = try simulate(seed, with: bug)
+        var result = try simulate(seed, options, with: bug)
         if !result.findings.isEmpty || options.wantsTrace {
             // The same run again, this time with its events.
-            result = try simulate(seed, with: bug, eventsMax: options.events)
+            result = try simulate(seed, options, with: bug, eventsMax: options.events)
         }
         if options.wantsJSON {
             var totals = Soak.Totals()
@@ -58,11 +58,11 @@ internal import MartletSimulator
     }
 
     private static func simulate(
-        _ seed: UInt64, with bug: PlantedBug? = nil, eventsMax: Int = 0
+        _ seed: UInt64, _ options: Options, with bug: PlantedBug? = nil, eventsMax: Int = 0
     ) throws(Failure) -> SimulationResult {
         do {
             if let bug { return try bug.run(seed: seed, eventsMax: eventsMax) }
-            return try SimulationResult(running: seed, eventsMax: eventsMax)
+            return try options.run(seed, eventsMax: eventsMax)
         } catch {
             throw .failed("seed \(seed): \(error)")
         }
@@ -104,8 +104,9 @@ internal import MartletSimulator
                 Output.write("seed \(result.seed): \(finding.checker): \(finding.text)\n")
             }
         }
-        let result = try simulate(first.seed, eventsMax: options.events)
+        let result = try simulate(first.seed, options, eventsMax: options.events)
         Output.write("\n" + Report.text(of: result))
-        Output.write("again: martlet-sim --seed \(first.seed)\n")
+        Output.write(
+            "again: martlet-sim --seed \(first.seed)\(options.wantsRaces ? " --races" : "")\n")
     }
 }

@@ -23,6 +23,8 @@ struct Options: Sendable, Equatable {
     var wantsBugs = false
     /// Whether a pair of faults and actions that no run exercised is a failure.
     var wantsAllPairs = false
+    /// Run only each seed's races in a healthy cluster.
+    var wantsRaces = false
     /// The one deliberate bug to hunt for.
     var bug: String?
     /// The file with the seeds that last found each bug.
@@ -49,6 +51,8 @@ struct Options: Sendable, Equatable {
                             hundreds of commands at once), flushes (and scans), agreement (who
                             leads and votes, without data), restores (agreement, with disks
                             restored or copied); with --bug: look for it in these
+          --races           only race clients in a healthy cluster, and check that the
+                            histories are linearizable
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
@@ -112,6 +116,7 @@ struct Options: Sendable, Equatable {
         case "--trace": wantsTrace = true
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
+        case "--races": wantsRaces = true
         case "--all-pairs": wantsAllPairs = true
         case "--help", "-h": wantsHelp = true
         case "--version": wantsVersion = true
@@ -150,7 +155,8 @@ struct Options: Sendable, Equatable {
             ("--bugs", "--seconds"), ("--bug", "--bugs"),
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
-            ("--record", "--seed"), ("--record", "--kind"),
+            ("--record", "--seed"), ("--record", "--kind"), ("--races", "--bugs"),
+            ("--races", "--bug"), ("--races", "--all-pairs"),
         ] where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
@@ -172,5 +178,14 @@ struct Options: Sendable, Equatable {
             throw .usage("'\(name)' is a number from 0 to \(UInt64.max)")
         }
         return number
+    }
+}
+
+extension Options {
+    /// Runs a seed without an injected bug.
+    func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
+        wantsRaces
+            ? try SimulationResult(racing: seed, eventsMax: eventsMax)
+            : try SimulationResult(running: seed, eventsMax: eventsMax)
     }
 }

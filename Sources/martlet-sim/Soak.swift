@@ -26,13 +26,12 @@ final class Soak: Sendable {
     /// More failing seeds than this need no further one.
     private static let failedMax = 10
 
-    /// Only seeds of this kind are run.
-    private let kind: RunKind?
+    private let options: Options
     private let deadlineNs: UInt64
     private let state: Mutex<State>
 
     init(_ options: Options, firstSeed: UInt64) {
-        kind = options.kind
+        self.options = options
         deadlineNs =
             options.seconds.map { SystemClock.monotonicNs() + UInt64($0) * 1_000_000_000 } ?? .max
         state = Mutex(State(next: firstSeed, left: options.seeds, running: options.jobs))
@@ -53,7 +52,7 @@ final class Soak: Sendable {
     private func work() {
         while let seed = take() {
             do {
-                let result = try SimulationResult(running: seed)
+                let result = try options.run(seed)
                 state.withLock { $0.totals.add(result) }
             } catch {
                 state.withLock { $0.totals.troubles.append("seed \(seed): \(error)") }
@@ -62,7 +61,7 @@ final class Soak: Sendable {
         state.withLock { $0.running -= 1 }
     }
 
-    private func isWanted(_ kind: RunKind) -> Bool { self.kind == nil || self.kind == kind }
+    private func isWanted(_ kind: RunKind) -> Bool { options.kind ?? kind == kind }
 
     private func take() -> UInt64? {
         state.withLock { state in

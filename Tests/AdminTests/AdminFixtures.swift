@@ -212,10 +212,10 @@ final class FixedBackend: AdminBackend {
     }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport {
         try check()
-        let keyspace = Keyspace(prefix: prefix, quorums: quorums)
+        let keyspace = Keyspace(prefix: prefix, quorums: quorums, mode: mode?.mode)
         return KeyspaceReport(epoch: 8, n: 3, settings: Self.settings, keyspaces: [keyspace])
     }
 

@@ -138,7 +138,7 @@ import Testing
                 [
                     "prefix": "\u{FFFD}a b", "prefix_hex": "ff612062", "r": 1, "w": "QUORUM",
                     "pr": nil, "pw": nil, "dw": nil, "n": nil,
-                    "doubt": .string(doubt),
+                    "doubt": .string(doubt), "mode": nil,
                 ]
             ])
         let unset = ask("DELETE", "/v1/keyspaces?prefix=%FF", headers: jsonType, body: "{}")
@@ -153,10 +153,11 @@ import Testing
     @Test(
         arguments: [
             ("", "{}", "missing parameter 'prefix': use /v1/keyspaces?prefix=…"),
-            ("?prefix=a", "{}", "the body must set at least one of n, r, w, pr, pw or dw"),
-            ("?prefix=a", "[1]", "the body must set at least one of n, r, w, pr, pw or dw"),
+            ("?prefix=a", "{}", "the body must set at least one of n, r, w, pr, pw, dw or mode"),
+            ("?prefix=a", "[1]", "the body must set at least one of n, r, w, pr, pw, dw or mode"),
             ("?prefix=a", "{", nil),
-            ("?prefix=a", #"{"x": 3}"#, "unknown field 'x': use n, r, w, pr, pw or dw"),
+            ("?prefix=a", #"{"x": 3}"#, "unknown field 'x': use n, r, w, pr, pw, dw or mode"),
+            ("?prefix=a", #"{"mode": 1}"#, "'mode' must be ordered, available or DEFAULT"),
             ("?prefix=a", #"{"n": 10}"#, "'n' must be 1 to 9, or DEFAULT"),
             (
                 "?prefix=a", #"{"r": 17}"#,

@@ -114,6 +114,8 @@ import Testing
             .replace(clusterID, by: description(2).id), .steer(.abort, plan: 300),
             .setKeyspace(prefix: [0, 0xFF], quorums(r: .number(1), pw: .default)),
             .setKeyspace(prefix: [1], quorums(w: .all, dw: .quorum)),
+            .setKeyspace(prefix: [2], quorums(), n: .number(2), mode: .mode(.available)),
+            .setKeyspace(prefix: [2], quorums(), mode: .default),
             .unsetKeyspace(prefix: Array("cache:".utf8)),
         ] as [TopologyChange])
     func `a change that was written is read`(change: TopologyChange) throws {

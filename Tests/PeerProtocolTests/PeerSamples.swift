@@ -49,6 +49,8 @@ enum PeerSamples {
         .tree(id: 25, .records(position: 7, from: [1, 2])),
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
+        .lock(id: 27, key: key, isExclusive: true, fingerprint: .max, patienceMs: 1000),
+        .unlock(27, key),
         .epochTold(id: 20, epoch: 300),
         .hintsKept(id: 18, hints: [KeptHint(target: NodeNumber(rawValue: 2), record: [9])]),
         .handedOver(

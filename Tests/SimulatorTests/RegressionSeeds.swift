@@ -70,8 +70,17 @@ enum RegressionSeeds {
         // Hints for a forgotten member waited out their backoff, and held up a move.
         820_009_553,
         // A checker missed an expired value that a concurrent increment had displaced.
-        830_001_063,
+        830_001_063, 830_006_660,
         // A checker demanded one order although a deletion had uncovered a concurrent sibling.
         830_002_013,
+        // Checkers were wrong about: a deletion that a flush made run twice, a partition that a
+        // node was receiving at its start, a fallback's merged hints, and a restored only replica.
+        830_005_554, 830_006_469, 830_007_841, 830_009_192,
+        // A second repair of a corrupt record overwrote what had been stored since the first.
+        830_008_900,
+        // A read ignored the hold during an empty cluster's change of placement.
+        830_009_693,
+        // A wiped founder took itself for the only voter after installing the first snapshot.
+        830_009_560,
     ]
 }

@@ -48,7 +48,7 @@ function explanation(report) {
     pairs(
       ["Slot", report.slot], ["Partition", report.partition],
       ["Keyspace", report.keyspace === null ? "none" : userText(report.keyspace)],
-      ["Quorums", quorums.join(", ")],
+      ["Quorums", quorums.join(", ")], ["Mode", report.mode],
       ["Fallback nodes", report.fallbacks.slice(0, 8).join(", ") || "none"]),
     html("div", { class: "scroller", tabindex: 0, role: "group", "aria-label": "Replicas of the key" },
       html("table", {},

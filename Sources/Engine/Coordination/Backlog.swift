@@ -54,6 +54,7 @@ extension Coordination {
     mutating func noteLost(
         _ node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        dropLocks(of: node, &store, &context)
         let ids =
             reads.rounds.ids.filter { reads.rounds[$0]?.awaitedNodes.contains(node) == true }
             + writes.rounds.ids.filter { id in writes.rounds.look(id) { $0?.awaits(node) == true } }

@@ -20,6 +20,8 @@ struct Coordination: Sendable {
     enum Notice: Sendable {
         case wake(Line)
         case overwriteEnded(ObjectKey)
+        case grantLocks(ObjectKey)
+        case ownLockGranted(round: UInt64)
         /// - Parameter write: the write that counts the hint towards its quorum, if any.
         case keepHint(
             ObjectKey, record: [UInt8], target: NodeNumber,
@@ -36,6 +38,10 @@ struct Coordination: Sendable {
     var reads = ReadRounds()
     var writes = WriteRounds()
     var lastWrites = LastWrites()
+    var keyLocks = KeyLocks()
+    /// The locks that running transactions keep. Looked up and never iterated.
+    var keptLocks: [ObjectKey: HeldLocks] = [:]
+    var stalledPeers = StalledPeers()
     var forwarding = Forwarding()
     var transactions = Transactions()
     var pinnedSlots = PinnedSlots()
@@ -126,9 +132,14 @@ struct Coordination: Sendable {
         _ message: PeerMessage, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        if !stalledPeers.isEmpty { stalledPeers.noteResponse(to: message.answeredID, from: node) }
         switch message {
-        case .same(let id): noteRead(id, .same, from: node, &store, &context)
-        case .differs(let id, let record): mergeCopy(record, of: id, from: node, &store, &context)
+        case .same(let id):
+            noteRead(id, .same, from: node, &store, &context)
+            noteLockResponse(id, from: node, &store, &context)
+        case .differs(let id, let record):
+            mergeCopy(record, of: id, from: node, &store, &context)
+            noteLockResponse(id, from: node, &store, &context)
         case .wrote(let id, _) where FlightKind(of: id) == .read:
             noteRead(id, .repaired, from: node, &store, &context)
         case .wrote(let id, let isDurable):
@@ -148,7 +159,8 @@ struct Coordination: Sendable {
             context.noteRefusal(refusal, by: node)
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
-        case .handedOver, .hintsKept, .treeTold, .write, .check, .forward, .hint, .handoff,
+        case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
+            .handoff,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
@@ -160,7 +172,9 @@ struct Coordination: Sendable {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch FlightKind(of: id) {
-        case .read: noteRead(id, .failed, from: node, &store, &context)
+        case .read:
+            noteRead(id, .failed, from: node, &store, &context)
+            noteLockResponse(id, from: node, &store, &context)
         case .write: failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
         case .forward: failForward(id, at: node, refusal, &store, &context)
         case .handoff, nil: break
@@ -178,6 +192,8 @@ struct Coordination: Sendable {
         gate.tick(&context)
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
+        stalledPeers.tick(nowNs: context.now.monotonicNs)
+        expireLocks(&store, &context)
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)
         }
@@ -187,6 +203,9 @@ struct Coordination: Sendable {
         switch notices.take(&context) {
         case .wake(let line): wake(line, &store, &context)
         case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
+        case .grantLocks(let key): grantLocks(on: key, &store, &context)
+        case .ownLockGranted(let id):
+            noteLockResponse(id, from: context.routing.node, &store, &context)
         case .keepHint(let key, let record, let target, let write):
             let receipt = write.map {
                 HintTask.Receipt(
@@ -235,6 +254,7 @@ extension Coordination {
             ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             ("transactions", transactions.isEmpty && pinnedSlots.isEmpty),
+            ("locks", keptLocks.isEmpty && keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
             ("repeated commands", undone.isEmpty && repeated.isEmpty),
         ].filter { !$0.1 }.map(\.0)
     }

@@ -14,6 +14,8 @@ enum CoordinationError {
         "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
     static let unknownKey = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
+    static let lockTimeout = Reply.error(
+        "NOQUORUM", .notDone, "the key's replicas have not granted its lock in time")
     static let needsPrimary = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
     static let notSuperseded = Reply.error(

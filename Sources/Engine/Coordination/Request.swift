@@ -23,10 +23,23 @@ public struct Request: Sendable {
         }
     }
 
+    /// What the command needs of its key's lock: see `Coordination+Locks.swift`.
+    enum Locking: Sendable {
+        case none
+        case wanted
+        /// Its transaction keeps the lock afterwards.
+        case kept
+        /// A `SET` that runs under the lock, after every primary has shown its copy.
+        case granted
+        /// A `SET` that has waited for too long.
+        case waived
+    }
+
     public var origin: Origin
     public var key: ObjectKey
     public var operation: Operation
     public var consistency: Consistency
+    var locking = Locking.none
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max

@@ -16,7 +16,7 @@ extension DataPlane {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
         switch message {
-        case .write, .check, .forward, .hint, .epochWanted:
+        case .write, .check, .lock, .unlock, .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .handoff, .tree, .hintsWanted:
             maintenance.serve(

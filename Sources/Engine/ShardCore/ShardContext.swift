@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -42,6 +43,12 @@ struct ShardContext: Sendable {
 
     func isOfThisShard(_ partition: PartitionID) -> Bool {
         routing.partitioning.shard(of: partition, among: settings.shards) == settings.shard
+    }
+
+    /// Whether commands on the key take locks. Older builds know none.
+    func isOrdered(_ key: ObjectKey) -> Bool {
+        routing.featureLevel >= .orderedMode
+            && routing.keyspaces.mode(of: key.bytes) ?? settings.mode == .ordered
     }
 
     // MARK: Time

@@ -24,6 +24,9 @@ public struct ShardCounters: Sendable, Equatable {
     public var siblingsMade: UInt64 = 0
     /// Overwrites that needed a second write to supersede what their coordinator had not known.
     public var coverings: UInt64 = 0
+    /// Read rounds that locked their key, and locks that were given up or expired.
+    public var lockRounds: UInt64 = 0
+    public var lockTimeouts: UInt64 = 0
     public var actorsPruned: UInt64 = 0
     public var amnesias: UInt64 = 0
     /// Keys that got a new actor because their own context had lost dots.

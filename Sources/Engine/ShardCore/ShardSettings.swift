@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletPlacement
 
 /// The identity, limits and settings of one shard.
 public struct ShardSettings: Sendable {
@@ -13,6 +14,8 @@ public struct ShardSettings: Sendable {
     public var shards = 1
     /// Acknowledge only what is past an fsync (`wal-sync always`).
     public var acknowledgesDurable: Bool
+    /// For keys whose keyspace sets none.
+    public var mode = ConsistencyMode.ordered
     /// Bytes of decoded objects held in memory.
     public var cacheBytesMax: Int
     /// Beyond this, a context's oldest actors are pruned.

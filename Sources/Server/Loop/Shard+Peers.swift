@@ -39,7 +39,7 @@ extension Shard: PeerHost {
         let position: Position
         switch message {
         case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
-            .hintsWanted(_, let key):
+            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key):
             position = Position(rawValue: key.position)
         case .tree(_, let question): position = Position(rawValue: question.position)
         case .handoff(_, let entries):

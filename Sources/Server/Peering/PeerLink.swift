@@ -488,12 +488,13 @@ final class PeerLink: StreamHandler {
 
 extension PeerMessage {
     /// Whether an answer must come within a request's usual time, or the other side stands still.
-    /// A command that was handed over may rightly take long.
+    /// A forwarded command or a lock may rightly take long.
     fileprivate var isAnsweredSoon: Bool {
         switch self {
         case .write(let id, _, _, _, _, _): id != 0
         case .check: true
-        case .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .forward, .execute,
+        case .lock, .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+            .forward, .execute,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:
             false

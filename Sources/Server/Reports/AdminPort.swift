@@ -120,7 +120,7 @@ final class StartingNode: AdminBackend {
     func metrics() throws(AdminError) -> [Metric] { throw refusal }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }

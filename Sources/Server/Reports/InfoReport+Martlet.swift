@@ -51,6 +51,8 @@ extension InfoReport {
             ("mismatches", "\(counters.mismatches)"),
             ("siblings_made", "\(counters.siblingsMade)"),
             ("coverings", "\(counters.coverings)"),
+            ("lock_rounds", "\(counters.lockRounds)"),
+            ("lock_timeouts", "\(counters.lockTimeouts)"),
             ("refusals", "\(counters.refusals)"),
             ("stamps_refused", "\(counters.stampsRefused)"),
             ("overloads", "\(counters.overloads)"),

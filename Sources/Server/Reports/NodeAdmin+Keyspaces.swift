@@ -16,15 +16,16 @@ extension NodeAdmin {
             settings: QuorumReport(configuration.consistency(n: topology.n)),
             keyspaces: topology.keyspaces.all, isMoving: topology.isMoving)
         report.settingsByN = { QuorumReport(configuration.consistency(n: $0)) }
+        report.mode = configuration.consistencyMode
         return report
     }
 
     func keyspaces() throws(AdminError) -> KeyspaceReport { report }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport {
-        try change(.setKeyspace(prefix: prefix, quorums, n: n))
+        try change(.setKeyspace(prefix: prefix, quorums, n: n, mode: mode))
     }
 
     /// That there is none is said here and not by whoever decides, which is asked again when its

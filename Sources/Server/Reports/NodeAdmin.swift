@@ -171,7 +171,7 @@ final class NodeAdmin: AdminBackend {
             + placement.fallbacks(of: partition, count: state.topology.members.count)
         let rules = configuration.rules(state.topology)
         let consistency = rules.resolve(ConsistencyOverride(), for: key.bytes)
-        return KeyReport(
+        var report = KeyReport(
             key: key.bytes, slot: Int(key.position.slot), position: key.position.rawValue,
             partition: partition.index, replicas: replicas,
             fallbacks: fallbacks.map { Int($0.rawValue) },
@@ -182,6 +182,8 @@ final class NodeAdmin: AdminBackend {
             },
             keyspace: state.topology.keyspaces.keyspace(of: key.bytes)?.prefix,
             quorums: QuorumReport(consistency.bounded(by: count)))
+        report.mode = state.topology.mode(of: key.bytes, otherwise: configuration.consistencyMode)
+        return report
     }
 
     /// Asks the shard of the key, which asks all replicas.

@@ -200,6 +200,11 @@ struct NodeMetrics {
                 "coverings", \.coverings,
                 "Overwrites that needed a second round for values their coordinator had not seen."
             ),
+            ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
+            (
+                "lock_timeouts", \.lockTimeouts,
+                "Locks that expired or were not granted in time, so that commands may have raced."
+            ),
             (
                 "context_actors_pruned", \.actorsPruned,
                 "Actors pruned from causal contexts that exceeded 'context-actors-max'."

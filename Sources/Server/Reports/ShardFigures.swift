@@ -112,7 +112,7 @@ extension ShardCounters {
             \.reads, \.writes, \.keysFound, \.keysMissed, \.forwards, \.cacheHits, \.cacheMisses,
             \.quorumFailures, \.mismatches, \.replicaWrites, \.replicaReads, \.siblingsMade,
             \.coverings, \.actorsPruned, \.repairs, \.backgroundRepairs, \.repairsFailed, \.hedges,
-            \.hedgesWon,
+            \.hedgesWon, \.lockRounds, \.lockTimeouts,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

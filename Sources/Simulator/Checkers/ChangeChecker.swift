@@ -75,8 +75,9 @@ extension Keyspaces {
     fileprivate func show(_ change: TopologyChange) -> Bool {
         switch change {
         case .unsetKeyspace(let prefix): return self[prefix] == nil
-        case .setKeyspace(let prefix, let wanted, let n):
-            guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n
+        case .setKeyspace(let prefix, let wanted, let n, let mode):
+            guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n,
+                mode == nil || mode?.mode == self[prefix]?.mode
             else { return false }
             return Quorums.Name.allCases.allSatisfy { name in
                 guard let quorum = wanted[name] else { return true }

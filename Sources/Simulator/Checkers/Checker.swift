@@ -63,9 +63,11 @@ final class Scene {
     }
 
     func fail(_ rule: Rule, _ text: String) {
-        guard findings.count < Self.findingsMax else { return }
-        let timeMs = cluster.timeNs / 1_000_000
-        findings.append(Finding(checker: rule.rawValue, text: text, timeMs: timeMs))
+        add(Finding(checker: rule.rawValue, text: text, timeMs: cluster.timeNs / 1_000_000))
+    }
+
+    func add(_ finding: Finding) {
+        if findings.count < Self.findingsMax { findings.append(finding) }
     }
 
     func isSpoilt(_ key: [UInt8]) -> Bool { spoilt.contains(key) }

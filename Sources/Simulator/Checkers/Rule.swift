@@ -49,6 +49,8 @@ enum Rule: String, CaseIterable, Sendable {
     case repairsBounded = "repairs bounded"
     case keysCounted = "keys counted"
     case hintsDelivered = "hints delivered"
+    case linearizable
+    case locksInTime = "locks in time"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.
     case wellFormedProtocol = "the protocol"

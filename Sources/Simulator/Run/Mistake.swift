@@ -88,6 +88,8 @@ enum Mistake: Sendable {
         static let pauses = Needs(rawValue: 1 << 29)
         /// A flush while a node is down.
         static let missedFlushes = Needs(rawValue: 1 << 30)
+        /// Nothing but a `RaceDrill`.
+        static let races = Needs(rawValue: 1 << 31)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -101,6 +103,9 @@ enum Mistake: Sendable {
     var needs: Needs {
         guard let bug = ofShards else { return [] }
         return switch bug {
+        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+            .unlocksBeforeWriting, .releasesWatchedKeys:
+            .races
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability

@@ -9,6 +9,10 @@ struct Plan {
     /// Clocks are wrong by no more than this, in ms; within the drift that stamps may have, mostly.
     static let skewMsMax = 2000
 
+    /// From this seed on, half of the runs are at the highest feature level, and so take locks.
+    /// Lower seeds keep the runs that the regression seeds were recorded for.
+    private static let freshSeedMin: UInt64 = 1 << 30
+
     /// Bounds of what is under way that some runs reach.
     private static let boundTight = 4
 
@@ -41,6 +45,9 @@ struct Plan {
     var hasScans = false
     /// Whether there are clients of collections.
     var hasCollections = false
+    /// Whether a `RaceDrill` follows the run, or replaces it.
+    var hasRaces = false
+    var hasOnlyRaces = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
@@ -56,8 +63,16 @@ struct Plan {
             options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes)
             hasCollections =
                 storm == nil && options.builds == nil && CollectionClients.areInRun(of: seed)
+            var apart = SeededRandom(seed: seed &* 5)
+            hasRaces = apart.oneIn(5)
+            if seed >= Self.freshSeedMin, storm == nil, options.builds == nil, apart.oneIn(2) {
+                options.featureLevel = .highest
+            }
         } else {
             hasCollections = mistake.needs.contains(.collections)
+            hasOnlyRaces = mistake.needs.contains(.races)
+            // Locks would hide many bugs that need concurrent writes.
+            options.mode = .available
         }
         if hasCollections { options.featureLevel = .collections }
     }
@@ -257,12 +272,14 @@ struct Plan {
                 + "voters \(options.voters)\(options.startsFormed ? " and more" : ""); "
                 + "faults: \(names)"
         }
+        let mode = options.featureLevel >= .orderedMode ? ", " + options.mode.rawValue : ""
         return "nodes \(options.nodes), n \(options.n), zones \(options.zones), "
             + "Q \(options.partitions), shards \(options.shards), wal-sync \(wal), "
             + "r \(options.consistency.r), w \(options.consistency.w), "
             + "pr \(options.consistency.pr), pw \(options.consistency.pw), "
             + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
             + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
-            + "\(hasCollections ? ", collections" : ""); faults: \(names)"
+            + "\(hasCollections ? ", collections" : "")"
+            + "\(mode); faults: \(names)"
     }
 }

@@ -50,6 +50,9 @@ extension PlantedBug {
         case .trustsOwnClock: [.clocksAgree]
         case .takesCutForForgotten: [.doubtsHaveReasons]
         case .looksWhereWritten: [.everybodyIsSeen, .everythingWorksAgain]
+        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+            .unlocksBeforeWriting, .releasesWatchedKeys:
+            [.linearizable]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

@@ -253,6 +253,12 @@ public struct PlantedBug: Sendable {
         case .shedsNothing: ("a replica keeps keys that have fewer replicas by now", 100)
         case .sharesMissStores: ("stores miss the trees of keys with more replicas", 100)
         case .lowersQuorumsEarly: ("r and w drop before the n that they are meant for has", 1000)
+        case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
+        case .locksOneArbiter: ("coordinators lock different arbiters during a move", 5000)
+        case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 20_000)
+        case .overwritesLockedKeys: ("a SET ignores the locks on its key", 100)
+        case .unlocksBeforeWriting: ("a lock's release overtakes its write", 100)
+        case .releasesWatchedKeys: ("a write comes between WATCH's check and the commands", 300)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

@@ -52,7 +52,7 @@ final class Reshaping {
     private var askAgainNs: UInt64 = 0
     private(set) var made = Tally()
 
-    init(_ scene: Scene, _ plan: Plan, _ random: inout SeededRandom) {
+    init(_ scene: Scene, wishes: [Wish]?, _ random: inout SeededRandom) {
         self.scene = scene
         cluster = scene.cluster
         self.random = SeededRandom(seed: random.next())
@@ -60,8 +60,8 @@ final class Reshaping {
         leavesLeft = min(cluster.options.nodes - 1, Int.random(in: 0...2, using: &self.random))
         lowersToOne = self.random.oneIn(3)
         // Without a list of its own a run has all wishes, but other values of n only now and then.
-        wishes =
-            plan.wishes ?? Wish.allCases.filter { [lowersToOne] in $0 != .replicate || lowersToOne }
+        self.wishes =
+            wishes ?? Wish.allCases.filter { [lowersToOne] in $0 != .replicate || lowersToOne }
     }
 
     func step() {

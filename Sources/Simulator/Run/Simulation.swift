@@ -36,6 +36,7 @@ final class Simulation {
     private let aimed: Storm?
     private(set) var requests = Tally()
     private var drilled = Tally()
+    private var racesJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
     /// A client that has waited so long gives up; what it asked for may happen all the same.
@@ -70,7 +71,7 @@ final class Simulation {
         scanner = Scanner(scene, &random)
         renewals = Renewals(scene.cluster, mistake)
         collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
-        reshaping = plan.movesPartitions ? Reshaping(scene, plan, &random) : nil
+        reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
         upgrades = Upgrades(scene)
         storm = plan.storm.map { [scene] in
             Storm(scene, $0, FaultMaker(scene, plan, &random), &random)
@@ -97,6 +98,7 @@ final class Simulation {
 
     /// Runs to the end, or to the first broken rule.
     func run() {
+        if plan.hasOnlyRaces { return drillRaces() }
         if let storm { return run(storm) }
         keyspaces.setUp()
         renewals?.provoke()
@@ -113,6 +115,7 @@ final class Simulation {
         if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
         if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
         if !isBroken, plan.hasSecondPart { goOn() }
+        if !isBroken, plan.hasRaces { drillRaces() }
         takeDriverViolations()
     }
 
@@ -176,6 +179,19 @@ final class Simulation {
         cluster.observer = nil
         drill.run()
         drilled.add(drill.made)
+    }
+
+    /// It has a cluster of its own, whose trace replaces the run's if it finds something.
+    private func drillRaces() {
+        guard let drill = try? RaceDrill(seed: plan.options.seed) else {
+            return scene.fail(.wellFormedProtocol, "the cluster for races cannot be made")
+        }
+        drill.scene.cluster.trace.topics = cluster.trace.topics
+        drill.scene.cluster.trace.eventsMax = cluster.trace.eventsMax
+        drill.run()
+        racesJudged = drill.judgedCount
+        for finding in drill.scene.findings { scene.add(finding) }
+        if !drill.scene.findings.isEmpty { cluster.trace = drill.scene.cluster.trace }
     }
 
     /// Counts what took effect, not what was requested: a change counts once a node has adopted it.
@@ -537,6 +553,7 @@ final class Simulation {
             }
         }
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
+        exercise.checks.add(Rule.linearizable.rawValue, racesJudged)
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {

@@ -23,6 +23,11 @@ public struct SimulationResult: Sendable {
         try self.init(running: seed, with: .none, eventsMax: eventsMax)
     }
 
+    /// Runs only the seed's `RaceDrill`, whether or not the seed has one.
+    public init(racing seed: UInt64, eventsMax: Int = 0) throws {
+        try self.init(running: seed, with: .avoided(.sharesExclusiveLocks), eventsMax: eventsMax)
+    }
+
     /// Runs a seed on engines that make a mistake.
     init(running seed: UInt64, with mistake: Mistake, eventsMax: Int = 0) throws {
         self = try injecting(mistake.injectedBug) {
@@ -34,7 +39,9 @@ public struct SimulationResult: Sendable {
         let cluster = simulation.scene.cluster
         if eventsMax > 0 {
             cluster.trace.topics = .everything
-            if simulation.plan.storm != nil { cluster.trace.topics.insert(.consensus) }
+            if simulation.plan.storm ?? simulation.plan.aimedFaults != nil {
+                cluster.trace.topics.insert(.consensus)
+            }
             cluster.trace.eventsMax = eventsMax
         }
         simulation.run()

@@ -54,7 +54,8 @@ private enum ExplainText {
         let origin =
             report["keyspace"]?.string.map { "Keyspace '\(Table.printable($0))'" }
             ?? "No keyspace"
-        return "\(origin): \(numbers.joined(separator: ", "))\n"
+        let mode = report["mode"]?.string.map { ", mode = \($0)" } ?? ""
+        return "\(origin): \(numbers.joined(separator: ", "))\(mode)\n"
     }
 
     private static func table(ofHints hints: [JSON]) -> String {

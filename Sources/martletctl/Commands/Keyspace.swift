@@ -4,7 +4,7 @@ internal import MartletPlatform
 extension Subcommand {
     static let keyspace = Subcommand(
         name: "keyspace", synopsis: "keyspace list|set|unset",
-        summary: "Set replication and quorums by key prefix.",
+        summary: "Set replication, quorums and mode by key prefix.",
         details: """
             keyspace list                      Prints all keyspaces.
             keyspace set PREFIX NAME=VALUE...  Creates a keyspace, or changes the named values.
@@ -20,6 +20,11 @@ extension Subcommand {
             plan that copies or drops keys online; 'martletctl transfers' shows the progress, and
             'abort' reverts it. QUORUM and ALL follow the current n.
 
+            mode is ordered (commands on a key are linearizable while all nodes are up), available
+            (no locks: cheaper, but two racing SET NX may both succeed), or DEFAULT for each node's
+            'consistency-mode'.
+
+              martletctl keyspace set metrics: mode=available
               martletctl keyspace set cache: n=2 r=1 w=1
               martletctl keyspace set orders: n=5 w=QUORUM pr=QUORUM
 
@@ -44,7 +49,7 @@ extension Subcommand {
 
 private enum KeyspaceText {
     private static let quorums = ["r", "w", "pr", "pw", "dw"]
-    private static let names = quorums + ["n"]
+    private static let names = quorums + ["n", "mode"]
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
@@ -61,7 +66,9 @@ private enum KeyspaceText {
 
     private static func text(ofSettings settings: JSON?) -> String {
         guard let settings else { return "each node's settings.\n" }
-        let numbers = quorums.map { "\($0) = \(settings[$0]?.integer ?? 0)" }
+        let numbers =
+            quorums.map { "\($0) = \(settings[$0]?.integer ?? 0)" }
+            + [settings["mode"]?.string.map { "mode = \($0)" }].compactMap(\.self)
         return "each node's settings (this node: \(numbers.joined(separator: ", "))).\n"
             + doubt(of: settings)
     }
@@ -78,7 +85,7 @@ private enum KeyspaceText {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard sides.count == 2, names.contains(String(sides[0])) else {
-                throw .usage("expected n=, r=, w=, pr=, pw= or dw=, not '\(word)'")
+                throw .usage("expected n=, r=, w=, pr=, pw=, dw= or mode=, not '\(word)'")
             }
             guard !members.contains(where: { $0.name == sides[0] }) else {
                 throw .usage("'\(sides[0])' is given twice")

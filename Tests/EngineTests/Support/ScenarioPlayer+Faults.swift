@@ -54,13 +54,16 @@ extension ScenarioPlayer {
     private func changeKeyspace(_ words: [String], at node: Int) throws {
         guard words.count > 2 else { throw misuse(words) }
         var quorums = Quorums()
-        for word in words[3...] {
+        let mode = ConsistencyMode.allCases.first { words.contains("mode=\($0)") }
+        for word in words[3...] where mode == nil || !word.hasPrefix("mode=") {
             guard try take(word, into: &quorums) else { throw misuse([word]) }
         }
         let prefix = Array(words[2].utf8)
         let isSet = words.count > 3
         cluster.governance.propose(
-            isSet ? .setKeyspace(prefix: prefix, quorums) : .unsetKeyspace(prefix: prefix),
+            isSet
+                ? .setKeyspace(prefix: prefix, quorums, mode: mode.map { .mode($0) })
+                : .unsetKeyspace(prefix: prefix),
             at: node)
     }
 

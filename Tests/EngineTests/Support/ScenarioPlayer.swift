@@ -11,7 +11,7 @@ import MartletRESP
 /// Carries out the commands of scenario files:
 ///
 ///     cluster [nodes=3] [n=3] [shards=1] [wal-sync=always|relaxed] [cache=BYTES] [actors=50]
-///             [drift=MS] [hint-bytes=BYTES] [hint-age=MS]
+///             [drift=MS] [hint-bytes=BYTES] [hint-age=MS] [level=1]
 ///             [show=messages,control,storage,hints]
 ///     NODE COMMAND… [r=2 w=2 pr=0 pw=0 dw=0 timeout=1000] [as NAME]
 ///                                 a client's command; NAME is then the context it was answered
@@ -32,8 +32,9 @@ import MartletRESP
 ///     join NODE NODE              the first asks the second to let it in
 ///     flush NODE                  everything written so far is to be dropped
 ///     leave NODE                  the node is to be no member any more
-///     keyspace NODE PREFIX [r=1]…    an admin sets a keyspace at this node, or unsets it when
-///                                 no quorum is given
+///     keyspace NODE PREFIX [r=1]… [mode=available]
+///                                 an admin sets a keyspace at this node, or unsets it when
+///                                 nothing is given
 ///     disk NODE hold|write|sync|free    batches wait; are written; are synced; wait no more
 ///     space NODE low|ample
 ///     forget NODE [KEY]           the disk of a stopped node loses a record, or all
@@ -113,6 +114,7 @@ struct ScenarioPlayer {
             case "actors": options.contextActorsMax = try number(parts, 1)
             case "hint-bytes": options.hintBytesMax = try number(parts, 1)
             case "hint-age": options.hintAgeMsMax = UInt64(try number(parts, 1))
+            case "level": options.featureLevel = FeatureLevel(rawValue: UInt8(try number(parts, 1)))
             case "drift": options.driftMsMax = UInt64(try number(parts, 1))
             case "show":
                 let names = parts[1].split(separator: ",")

@@ -168,6 +168,7 @@ enum Samples {
             .setKeyspace(prefix: Array("cache:".utf8), quorums),
             .setKeyspace(prefix: [0xFF], Quorums()),
             .setKeyspace(prefix: [1], Quorums(), n: .number(1)),
+            .setKeyspace(prefix: [1], Quorums(), mode: .mode(.available)),
         ]
     }()
 

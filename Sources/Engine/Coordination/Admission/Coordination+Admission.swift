@@ -38,7 +38,10 @@ extension Coordination {
         if !isCleared, let line = barrier(before: command.request, &context) {
             guard line == .heldWrites, context.now.monotonicNs >= Self.holdLimitNs(of: command)
             else { return .wait(line) }
-            respond(to: command.request.origin, CoordinationError.writesHeld, &context)
+            // A read gets what this node knows, unless it insists on the current primaries.
+            let request = command.request
+            if request.operation.kind == .read, request.consistency.pr == 0 { return nil }
+            respond(to: request.origin, CoordinationError.writesHeld, &context)
             return .done
         }
         guard writes.bytes >= limits.bytes, command.request.operation.kind != .read else {
@@ -57,13 +60,16 @@ extension Coordination {
             gate.askIfNeeded(&context)
             return .epochGate
         }
-        if areWritesHeld, request.operation.kind != .read { return .heldWrites }
-        guard !isPart, !transactions.isEmpty else { return nil }
-        let slot = request.key.position.slot
-        return transactions.isRunning(slot) ? .transaction(slot: slot) : nil
+        if !isPart, !transactions.isEmpty, case let slot = request.key.position.slot,
+            transactions.isRunning(slot)
+        {
+            return .transaction(slot: slot)
+        }
+        // Other nodes may be writing under the new placement already, so reads wait too.
+        return areWritesHeld ? .heldWrites : nil
     }
 
-    /// When a held write is rejected, so that the reads behind it can still succeed.
+    /// When a held command stops waiting, so that reads can still succeed.
     private static func holdLimitNs(of command: PendingCommand) -> UInt64 {
         if case .transaction = command.request.origin { return 0 }
         let waitMs = min(command.request.consistency.timeoutMs / 2, heldMsMax)

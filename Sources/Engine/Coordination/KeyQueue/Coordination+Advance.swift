@@ -20,6 +20,8 @@ extension Coordination {
         case load(ofHints: Bool)
         case awaitOverwrite
         case read(CacheHandle, ReplicaSet)
+        /// A `SET` has found its key locked.
+        case lock(CacheHandle, ReplicaSet)
         case forward
     }
 
@@ -52,6 +54,7 @@ extension Coordination {
         if request.operation.kind != .read, isFull { return rejectAsFull(request, &context) }
         defer { closeFallbackCopy(&store) }
         lastSequence += 1
+        Self.markLocking(&request, &context)
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
         if let lane = queues.lane(for: command.request) {
@@ -165,7 +168,9 @@ extension Coordination {
             return attemptElsewhere(command, replicas, turn, &store, &context)
         }
         guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
-        if command.request.operation.isTransaction { return startTransaction(command) }
+        if command.request.operation.isTransaction {
+            return startTransaction(command, replicas, &context)
+        }
         let awaited = turn.handle.flatMap { store.isFallbackCopy($0) ? nil : $0 }
         let found = awaited ?? store.find(command.request.key, &context)
         if context.work.isPressed {
@@ -192,6 +197,7 @@ extension Coordination {
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)
         }
+        if meetsLock(command.request, replicas, &context) { return .lock(handle, replicas) }
         evaluate(command, on: handle, replicas, &store, &context)
         return .done
     }
@@ -222,7 +228,7 @@ extension Coordination {
             return .done
         }
         guard clockJudgement == .sound else { return refuseForClock(request, &context) }
-        if request.operation.isTransaction { return startTransaction(command) }
+        if request.operation.isTransaction { return startTransaction(command, replicas, &context) }
         guard store.hints.isKnown(request.key) else { return .load(ofHints: true) }
         if !hasStarted { context.counters.fallbackCommands += 1 }
         let handle = store.openFallbackCopy(of: request.key, &context)
@@ -251,6 +257,9 @@ extension Coordination {
             park(lane, in: line, &context)
             return true
         case .forward: return forwardBatch(of: lane, &context)
+        case .lock(let handle, let replicas):
+            requireLock(for: queues.head(of: lane), &context)
+            if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .read(let handle, let replicas):
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .load(let ofHints):

@@ -14,8 +14,14 @@ extension Coordination {
         if forwarding.isInFlight(queues[id].forward) { return expireForward(id, &store, &context) }
         guard deadlineNs <= context.now.monotonicNs, !outlivesTimeout(id, &store) else {
             queues.setTimer(of: id, atNs: deadlineNs)
-            // The timer was set for the limit of held writes.
-            if wait == .line(.heldWrites) { advance(lane, Turn(), &store, &context) }
+            // The timer was set for the limit of held writes, or of a `SET`'s wait for a lock.
+            if wait == .line(.heldWrites) {
+                advance(lane, Turn(), &store, &context)
+            } else if wait.isForKey, waiveLock(for: id, &context),
+                let round = reads.round(of: queues[queue].state)
+            {
+                advance(lane, Turn(handle: round.handle), &store, &context)
+            }
             return
         }
         let wasHead = queues.head(of: lane) == id

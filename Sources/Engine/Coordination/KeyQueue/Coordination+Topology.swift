@@ -56,6 +56,8 @@ extension Coordination {
         if case .transaction = command.request.origin {
             return respond(to: command.request.origin, CoordinationError.abandoned, &context)
         }
+        var command = command
+        Self.markLocking(&command.request, &context)
         let lane = queues.lane(for: command.request) ?? queues.openLane(for: command.request)
         queues.add(command, to: lane, atFront: true)
         if queues[lane].wait != .forwardedBatch { queues.park(lane, .line(.restart)) }

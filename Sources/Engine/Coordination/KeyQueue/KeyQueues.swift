@@ -226,6 +226,11 @@ struct KeyQueues: Sendable {
 
     mutating func setForward(_ request: UInt64, of id: EntryID) { entries[id].forward = request }
 
+    /// `body` must leave the request's key, origin and operation as they are.
+    mutating func update(_ id: EntryID, _ body: (inout Request) -> Void) {
+        body(&entries[id].command.request)
+    }
+
     /// For an injected bug: the first two commands of the lane change places.
     mutating func swapFirstTwo(in lane: LaneID) {
         let first = head(of: lane)
@@ -240,7 +245,7 @@ struct KeyQueues: Sendable {
     /// Marks the commands that a read which starts now serves: in each waiting lane, a run that
     /// begins with a read at this consistency. Returns the latest deadline of those that need it.
     mutating func assignRead(
-        on queue: QueueID, _ consistency: Consistency, _ replicas: ReplicaSet
+        on queue: QueueID, _ consistency: Consistency, isLocking: Bool, _ replicas: ReplicaSet
     ) -> UInt64 {
         var deadlineNs: UInt64 = 0
         var nextLane = queues[queue].waiting.first
@@ -251,9 +256,9 @@ struct KeyQueues: Sendable {
                 !entries[id].command.request.operation.isTransaction
             {
                 if entries[id].command.request.needsRead(replicas) {
-                    guard entries[id].command.request.consistency.readsLike(consistency) else {
-                        break
-                    }
+                    guard entries[id].command.request.consistency.readsLike(consistency),
+                        isLocking || !entries[id].command.request.needsLock(replicas)
+                    else { break }
                     deadlineNs = max(deadlineNs, entries[id].command.deadlineNs)
                 } else if served == 0 {
                     break

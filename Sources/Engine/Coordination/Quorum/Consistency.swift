@@ -100,6 +100,13 @@ public struct Consistency: Sendable, Equatable {
         return result
     }
 
+    /// The same for a command whose round only takes locks.
+    var withoutReadQuorum: Consistency {
+        var result = self
+        (result.counts.r, result.counts.pr) = (Count(1), Count(0))
+        return result
+    }
+
     /// The same, resolved for this many replicas.
     public func among(_ replicas: Int) -> Consistency {
         var result = self

@@ -50,8 +50,15 @@ extension Coordination {
         if waits {
             // It waits already.
             guard round.heldUntilNs == 0 else { return }
-            _ = writes.rounds.update(id) { $0.heldUntilNs = nowNs + Self.reportWaitNs }
-            return writes.deadlines.schedule(id, atNs: nowNs + Self.reportWaitNs, nowNs: nowNs)
+            let untilNs = nowNs + reportWaitNs(of: round, &context)
+            _ = writes.rounds.update(id) { $0.heldUntilNs = untilNs }
+            return writes.deadlines.schedule(id, atNs: untilNs, nowNs: nowNs)
+        }
+        if findings.isUncertain, round.heldUntilNs != 0, context.isOrdered(round.key) {
+            for node in round.awaitedPrimaries(except: context.routing.node) {
+                context.counters.lockTimeouts += 1
+                stalledPeers.add(node, owing: id, nowNs: nowNs)
+            }
         }
         _ = writes.rounds.update(id) { $0.isHeld = false }
         guard !findings.rest.isEmpty else { return answer(id, .acknowledge, &store, &context) }
@@ -67,6 +74,18 @@ extension Coordination {
             if token == nil { fail(overwrite, &context) }
         }
         answer(id, .none, &store, &context)
+    }
+
+    /// In `ordered` mode, a replica that is not known to be stalled has as long as for a lock.
+    private mutating func reportWaitNs(of round: WriteRound, _ context: inout ShardContext)
+        -> UInt64
+    {
+        let awaited = round.awaitedPrimaries(except: context.routing.node)
+        guard context.isOrdered(round.key), !awaited.contains(where: stalledPeers.contains) else {
+            return Self.reportWaitNs
+        }
+        let timeoutMs = context.remainingMs(until: round.deadlineNs)
+        return max(Self.reportWaitNs, Self.lockWaitNs(timeoutMs: timeoutMs))
     }
 
     /// Supersedes what the replicas have reported, and replicates that for the same client.
@@ -130,6 +149,10 @@ extension Coordination {
         if lastWrites.release(id, of: handle, &store) {
             notices.post(.overwriteEnded(store.withEntry(handle) { $0.key }), &context)
         }
+        guard !keyLocks.isEmpty, case let key = store.withEntry(handle, { $0.key }),
+            keyLocks.contains(key)
+        else { return }
+        notices.post(.grantLocks(key), &context)
     }
 
     mutating func wakeAfterOverwrite(

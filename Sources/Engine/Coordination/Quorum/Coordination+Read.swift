@@ -25,6 +25,11 @@ extension Coordination {
         let bounded = consistency.bounded(by: replicas.primaries)
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
+        var locks = RoundLocks()
+        if queues[head].command.request.needsLock(replicas) {
+            locks = planLocks(
+                on: key, replicas, timeoutMs: consistency.timeoutMs, &quorum, &context)
+        }
         var (asked, next) = (PlaceSet(), quorum.advance())
         while case .ask(let place) = next {
             asked.insert(place)
@@ -37,7 +42,7 @@ extension Coordination {
         }
         reads.hedgeBudget.noteRead()
         if case .merge = next {
-            // A fallback's own hints are all that the command asks for.
+            // A fallback's hints, or a locked key's own copy, are all that the command asks for.
             evaluate(dequeue(head), on: handle, replicas, &store, &context)
             return false
         }
@@ -47,13 +52,15 @@ extension Coordination {
             return false
         }
         queues.park(lane, .key)
-        let deadlineNs = queues.assignRead(on: queue, consistency, replicas)
+        let deadlineNs = queues.assignRead(
+            on: queue, consistency, isLocking: locks.isLocking, replicas)
         invariant(queues.isServed(head), "a read does not serve the command that started it")
         let id = reads.rounds.insert(
             ReadRound(
                 quorum: quorum, key: key, replicas: replicas, queue: queue, handle: handle,
-                consistency: bounded, askedAtStart: asked, startedNs: nowNs, deadlineNs: deadlineNs,
-                fingerprint: fingerprint))
+                consistency: bounded, askedAtStart: asked.union(locks.places), startedNs: nowNs,
+                deadlineNs: deadlineNs,
+                fingerprint: fingerprint, locks: locks))
         queues.begin(.reading(id), on: queue)
         store.pin(handle)
         store.retainSnapshot(handle)
@@ -69,7 +76,9 @@ extension Coordination {
             context.send(check, to: node, about: replicas, after: hold)
         }
         reads.hedgeTimes.schedule(id, atNs: hedgeNs, nowNs: nowNs)
-        if let place = reads.latencies.placeToProbe(in: order, of: replicas, nowNs: nowNs),
+        if !locks.places.isEmpty {
+            beginLocking(id, locks, replicas, &store, &context)
+        } else if let place = reads.latencies.placeToProbe(in: order, of: replicas, nowNs: nowNs),
             !asked.contains(place)
         {
             probe(place, of: id, &store, &context)
@@ -168,6 +177,7 @@ extension Coordination {
             }
             if case .read = this.queues[lane].wait { this.queues.unassignRead(from: lane) }
         }
+        releaseLocks(of: result, &store, &context)
         wake(result.queue, Turn(handle: result.handle), &store, &context)
         store.unpin(result.handle)
     }
@@ -197,8 +207,14 @@ extension Coordination {
             let isRead = queues[id].command.request.operation.kind == .read
             if injected(.readsOvertakeWrites), !isRead { continue }
             guard isRead, !postponeIfHeavy(id, result.handle, &store, &context) else { return }
+            var shown = result.shown
+            if queues[id].command.request.locking == .kept {
+                // A watched key's version must include what the lock's last holder has written.
+                shown = nil
+                keepLocks(of: result, on: queues[result.queue].key)
+            }
             evaluate(
-                dequeue(id), on: result.handle, as: result.shown, hasPrimary: result.hasPrimary,
+                dequeue(id), on: result.handle, as: shown, hasPrimary: result.hasPrimary,
                 result.replicas, &store, &context)
         }
     }
@@ -215,6 +231,8 @@ extension Coordination {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
             let request = command.request
+            if request.locking == .kept, request.needsLock(result.replicas) { break }
+            if !result.isLocking, meetsLock(request, result.replicas, &context) { break }
             var evaluation = Evaluator.evaluate(request, handle: handle, &store, &context)
             let error = Self.fallbackError(
                 request, evaluation, handle, hasPrimary: result.hasPrimary, &store)
@@ -238,7 +256,9 @@ extension Coordination {
             } else {
                 hasWritten = true
             }
-            perform(evaluation, for: dequeue(id), handle, result.replicas, &store, &context)
+            var dequeued = dequeue(id)
+            if result.isComplete { dequeued.request.locking = .granted }
+            perform(evaluation, for: dequeued, handle, result.replicas, &store, &context)
             if hasWritten { lastWrite = lastWrites.write(of: handle, &store) }
         }
         // Lanes that got nothing from this round go first in the next.

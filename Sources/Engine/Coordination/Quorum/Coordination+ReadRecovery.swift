@@ -101,7 +101,7 @@ extension Coordination {
         if !record.isEmpty {
             var delta = Delta(head: object, headRecord: record)
             // The hints of a fallback with a restored directory may hold purged values.
-            if round.replicas.isHeldHere, round.replicas.holderPlace(of: node) == nil {
+            if round.replicas.isHeldHere, round.replicas.primaryPlace(of: node) == nil {
                 store.dropPurged(of: &delta, handle: round.handle, context)
             }
             if store.merge(delta, into: round.handle, .fetched, &context) != nil {
@@ -194,6 +194,12 @@ extension Coordination {
             if round.isDetached { return reads.discard(id, nowNs: nowNs) }
             return failRead(id, round.quorum.shortfall, &store, &context)
         }
+        if !isSlow, round.isAwaitingLocks {
+            let dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
+            reads.deadlines.schedule(id, atNs: min(dueNs, round.deadlineNs), nowNs: nowNs)
+            if dueNs == .max { giveUpLocking(id, &store, &context) }
+            return
+        }
         if !isSlow || !round.isDeadlineScheduled {
             _ = reads.rounds.update(id) { $0.isDeadlineScheduled = true }
             reads.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
@@ -233,6 +239,7 @@ extension Coordination {
             }
             this.queues.unassignRead(from: lane)
         }
+        releaseLocks(of: result, &store, &context)
         wake(result.queue, Turn(handle: result.handle), &store, &context)
         store.unpin(result.handle)
     }
@@ -248,10 +255,11 @@ extension Coordination {
             ?? ReadQuorum.Shortfall(
                 unaskedOf: bounded.r, pr: bounded.pr, isPrimary: replicas.isHeldHere)
         let arePrimaries = shortfall.kind == .primaries
-        // A fallback may have all the responses that were asked for, and none that knows the key.
+        // With enough responses, a primary has waited for a lock, and a fallback for a response
+        // that knows the key.
         let reply =
             shortfall.answered >= (arePrimaries ? bounded.pr : bounded.r)
-            ? CoordinationError.unknownKey
+            ? replicas.isHeldHere ? CoordinationError.lockTimeout : CoordinationError.unknownKey
             : CoordinationError.noQuorum(
                 shortfall.answered, of: shortfall.required, arePrimaries: arePrimaries,
                 ns: context.now.monotonicNs - command.arrivedNs,
@@ -273,6 +281,7 @@ extension Coordination {
             let result = reads.end(id, hasSucceeded: false, nowNs: nowNs, &context.counters)
             _ = store.releaseSnapshot(result.handle)
             store.unpin(result.handle)
+            releaseLocks(of: result, &store, &context)
             interruptLanes(of: result.queue, &context)
         }
     }

@@ -39,6 +39,15 @@ extension Coordination {
             serve(
                 .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
                 timeoutMs, link: link, &store, &context)
+        } else if case .lock(let id, let key, let isExclusive, let fingerprint, let timeoutMs) =
+            message
+        {
+            serveLock(
+                id, on: ObjectKey(key), isExclusive: isExclusive,
+                KeyLocks.Check(node: node, fingerprint: fingerprint, header: header),
+                timeoutMs: timeoutMs, link: link, &store, &context)
+        } else if case .unlock(let id, let key) = message {
+            unlock(ObjectKey(key), of: KeyLocks.Owner(round: id, link: link), &store, &context)
         } else if case .forward(let id, let consistency, let arguments) = message {
             receiveForwarded(id, consistency, arguments, link: link, header, &store, &context)
         } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
@@ -62,7 +71,7 @@ extension Coordination {
     }
 
     /// Serves a write or a check, after loading the object if need be.
-    private mutating func serve(
+    mutating func serve(
         _ event: StoreWaiters.Work, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
         _ timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore,
         _ context: inout ShardContext

@@ -30,6 +30,7 @@ struct ReadRound: InFlight {
 
     /// What the served commands need to know once the round has ended.
     struct Result {
+        let id: UInt64
         let queue: QueueID
         let handle: CacheHandle
         let replicas: ReplicaSet
@@ -37,6 +38,10 @@ struct ReadRound: InFlight {
         var shown: ObjectSnapshot?
         let hasPrimary: Bool
         let isStale: Bool
+        let isLocking: Bool
+        let lockedPlaces: PlaceSet
+        /// Whether every primary has shown its copy.
+        let isComplete: Bool
     }
 
     /// A read repair is hedged after this long: an fsync on a slow disk, and a margin.
@@ -55,6 +60,7 @@ struct ReadRound: InFlight {
     let deadlineNs: UInt64
     /// The digest of the local copy at the start.
     let fingerprint: UInt64
+    var locks = RoundLocks()
     var differing: [(place: Int, fingerprint: UInt64)] = []
     /// Where copies differed: what r replicas must hold before the reply, and since when it is
     /// being sent to them.
@@ -71,15 +77,30 @@ struct ReadRound: InFlight {
     var hasFallbacks = false
     /// Whether another node that is a primary has responded.
     var hasPrimary = false
-    /// An overwrite has superseded something since the start, so the result may be out of date.
+    /// The result may be out of date: an overwrite has superseded something since the start, or an
+    /// arbiter has failed.
     var isStale = false
     /// It serves no command any more, and only collects latencies and repair acknowledgements.
     var isDetached = false
 
-    /// Nil if the node is none of the round's replicas.
+    @inline(__always) var isAwaitingLocks: Bool { !locks.awaited.isEmpty && !isDetached }
+
+    /// The wait for locks is over.
+    mutating func resume() -> ReadQuorum.Effect {
+        let next = quorum.resume()
+        return next == .merge && differing.isEmpty ? .answer : next
+    }
+
+    /// Nil if the node does not count for the quorum.
     @inline(__always)
     mutating func apply(_ response: Response, from node: NodeNumber) -> Progress? {
-        guard let place = replicas.readPlace(of: node) else { return nil }
+        guard let place = replicas.readPlace(of: node) else {
+            // A companion's copy has been merged, and the primaries may lack part of it.
+            if case .differs(let theirs) = response {
+                differing.append((replicas.primaries, theirs))
+            }
+            return nil
+        }
         var progress = Progress(
             event: event(for: response, from: place), wasPending: quorum.isPending(place),
             wasRepairing: quorum.isRepairing(place), askedNs: askedNs(place))
@@ -132,8 +153,11 @@ struct ReadRound: InFlight {
 
     /// The nodes that owe a response or the acknowledgement of a repair.
     var awaitedNodes: [NodeNumber] {
-        (0..<PlaceSet.placesMax).filter { quorum.isPending($0) || quorum.isRepairing($0) }
-            .map { replicas.nodes[$0] }
+        (0..<PlaceSet.placesMax).filter { place in
+            quorum.isPending(place) || quorum.isRepairing(place)
+                || isAwaitingLocks && locks.awaited.contains(place) && place != replicas.own
+        }
+        .map { replicas.nodes[$0] }
     }
 
     /// When another replica should be asked.

@@ -45,8 +45,11 @@ struct ReadRounds: Sendable {
                 counters.hedgesWon += 1
             }
             return ReadRound.Result(
-                queue: round.queue, handle: round.handle, replicas: round.replicas,
-                shown: round.merged, hasPrimary: round.hasPrimary, isStale: round.isStale)
+                id: id, queue: round.queue, handle: round.handle, replicas: round.replicas,
+                shown: round.merged, hasPrimary: round.hasPrimary, isStale: round.isStale,
+                isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
+                isComplete: round.locks.isLocking
+                    && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted))
         }
         guard let result else { fatalError("a read has ended twice") }
         detachedCount += 1

@@ -9,17 +9,25 @@ extension Request {
     /// what its hints may lack.
     @inline(__always)
     func needsRead(_ replicas: ReplicaSet) -> Bool {
-        guard operation.readsReplicas else { return false }
         if operation.skipsReadByInjectedBug { return false }
+        if needsLock(replicas) { return true }
+        guard operation.readsReplicas else { return false }
         guard replicas.isHeldHere else { return true }
         let consistency = self.consistency.among(replicas.primaries)
         return replicas.primaries > 1 && max(consistency.r, consistency.pr) > 1
+    }
+
+    /// Whether only a locking round can serve the command.
+    @inline(__always)
+    func needsLock(_ replicas: ReplicaSet) -> Bool {
+        (locking == .wanted || locking == .kept) && replicas.canLock
     }
 
     /// Whether the command has read every write that was acknowledged before it began. Anything
     /// that its own write does not supersede is then a later write.
     @inline(__always)
     func hasSeenAll(_ replicas: ReplicaSet, _ unreached: PlaceSet) -> Bool {
+        if locking == .granted { return true }
         guard replicas.isHeldHere, needsRead(replicas) else { return false }
         let bounded = self.consistency.bounded(by: replicas.primaries)
         // With fewer primaries than r, fallbacks may have responded for some.

@@ -96,6 +96,10 @@ struct WriteRound: InFlight {
 
     func awaits(_ node: NodeNumber) -> Bool { place(of: node).map(quorum.isPending) ?? false }
 
+    func awaitedPrimaries(except node: NodeNumber) -> [NodeNumber] {
+        replicas.nodes.prefix(replicas.primaries).filter { $0 != node && awaits($0) }
+    }
+
     /// What the overwrite has yet to supersede, by the reports.
     ///
     /// A reported value may be a later write, unless it was acknowledged before the overwrite. Then

@@ -5,13 +5,22 @@ internal import MartletRecords
 
 /// Running a transaction: it takes its slot, and submits its commands like a connection of its own.
 extension Coordination {
-    mutating func startTransaction(_ command: PendingCommand) -> Step {
+    mutating func startTransaction(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Step {
         guard case .transaction(let transaction) = command.request.operation.engineOperation else {
             fatalError("the command is no transaction")
         }
         let slot = command.request.key.position.slot
         guard !transactions.isRunning(slot) else { return .wait(.transaction(slot: slot)) }
-        transactions.start(command, transaction)
+        let database = command.request.key.database
+        let isOrdered =
+            replicas.canLock
+            && (context.isOrdered(command.request.key)
+                || transaction.watches.contains {
+                    context.isOrdered(ObjectKey($0.key, in: database))
+                })
+        transactions.start(command, transaction, isOrdered: isOrdered)
         return .done
     }
 
@@ -33,6 +42,7 @@ extension Coordination {
             let request = ended.command.request
             respond(
                 to: request.origin, reply, after: context.batches.left(of: ended.hold), &context)
+            releaseKeptLocks(on: ended.lockedKeys, &store, &context)
             guard ended.isPinned else { break }
             pinnedSlots.unpin(request.key.position.slot)
             stopCoordinating(where: { $0.slot == request.key.position.slot }, &store, &context)

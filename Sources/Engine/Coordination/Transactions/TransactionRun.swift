@@ -14,12 +14,13 @@ struct TransactionRun: Sendable {
         let number: UInt32
         let request: KeyRequest
         let quorums: Quorums
+        var locking = Request.Locking.none
     }
 
     enum Step: Sendable {
         case begin([Part])
-        /// Report with `noteBusy` on which keys of these commands others are still in flight.
-        case findBusy(ArraySlice<SlotTransaction.Command>)
+        /// Report with `noteBusy` on which of these keys earlier commands are still in flight.
+        case findBusy([[UInt8]])
         case wait
         /// A long computation pauses, so that other clients get a turn.
         case yield
@@ -44,14 +45,17 @@ struct TransactionRun: Sendable {
     /// Operations whose replies are needed together.
     private struct Stage {
         var replies: [Reply]
-        /// Their multi-key command; nil for the initial read of `keysToRead`.
+        /// Their multi-key command; nil for the reads that precede the commands.
         var plan: MultiKeyPlan?
+        /// The version that each of those reads must find, if its key is watched.
+        var versions: [Int64?] = []
+        var locking = Request.Locking.none
         var command = 0
         var quorums = Quorums()
     }
 
     let database: Database
-    private let watches: [SlotTransaction.Watch]
+    private let isOrdered: Bool
     private let commands: [SlotTransaction.Command]
     private var next = 0
     private var replies: [Reply]
@@ -63,20 +67,29 @@ struct TransactionRun: Sendable {
     private var unstarted: ArraySlice<KeyRequest> = []
     /// Commands whose keys have been checked for earlier commands in flight.
     private var checkedCount = 0
-    /// Keys that are read first: the watched ones in order, then those with earlier commands in
-    /// flight.
-    private var keysToRead: [[UInt8]]
+    /// Other keys to check for that.
+    private var keysToCheck: [[UInt8]] = []
+    /// Keys that are read first: those with earlier commands in flight, and watched ones that need
+    /// no lock.
+    private var keysToRead: [WatchLocks.Key] = []
+    private var watchLocks = WatchLocks()
 
-    init(_ transaction: SlotTransaction, in database: Database = .zero) {
+    /// - Parameter isOrdered: whether its keys are in `ordered` mode.
+    init(_ transaction: SlotTransaction, in database: Database = .zero, isOrdered: Bool = false) {
         self.database = database
-        watches = transaction.watches
+        self.isOrdered = isOrdered
         commands = transaction.commands
-        keysToRead = watches.map(\.key)
+        if isOrdered {
+            keysToCheck = transaction.watches.map(\.key)
+            watchLocks = WatchLocks(transaction)
+        } else {
+            keysToRead = transaction.watches.map { ($0.key, $0.version) }
+        }
         replies = [Reply](repeating: .null, count: commands.count)
     }
 
     /// Earlier commands on these keys are still in flight.
-    mutating func noteBusy(_ keys: [[UInt8]]) { keysToRead += keys }
+    mutating func noteBusy(_ keys: [[UInt8]]) { keysToRead += keys.map { ($0, nil) } }
 
     mutating func note(_ number: UInt32, _ reply: Reply) {
         inFlightCount -= 1
@@ -98,7 +111,7 @@ struct TransactionRun: Sendable {
         for index in next..<commands.count { replies[index] = reply }
         next = commands.count
         checkedCount = commands.count
-        keysToRead = []
+        (keysToCheck, keysToRead, watchLocks) = ([], [], WatchLocks())
         for index in unstarted.indices { stage?.replies[index] = reply }
         unstarted = []
     }
@@ -112,18 +125,15 @@ struct TransactionRun: Sendable {
             if checkedCount < commands.count {
                 let first = checkedCount
                 checkedCount = min(commands.count, first + Self.stepMax)
-                return .findBusy(commands[first..<checkedCount])
+                return .findBusy(
+                    commands[first..<checkedCount].flatMap { CommandTable.keys(in: $0.words) })
             }
-            if !keysToRead.isEmpty {
-                let requests = keysToRead.map { KeyRequest(key: $0, operation: .version) }
-                keysToRead = []
-                return begin(Stage(replies: [], plan: nil), requests, Quorums())
-            }
+            if stage == nil, let step = prepare() { return step }
             if var done = stage {
                 guard inFlightCount == 0 else { return .wait }
                 stage = nil
                 guard done.plan != nil else {
-                    if let end = refusal(after: done.replies) { return .finished(end) }
+                    if let end = Self.refusal(after: done) { return .finished(end) }
                     continue
                 }
                 let command = commands[done.command]
@@ -145,11 +155,26 @@ struct TransactionRun: Sendable {
         }
     }
 
+    /// Waits for earlier commands by reading their keys, and checks the watched keys. Nil once the
+    /// commands may start.
+    private mutating func prepare() -> Step? {
+        if !keysToCheck.isEmpty { return .findBusy(exchange(&keysToCheck, with: [])) }
+        guard !keysToRead.isEmpty else { return watchLocks.next().map { read($0, .kept) } }
+        // An earlier command may need more than one locking round.
+        if isOrdered { keysToCheck = keysToRead.map(\.key) }
+        return read(exchange(&keysToRead, with: []), isOrdered ? .wanted : .none)
+    }
+
+    private mutating func read(_ keys: [WatchLocks.Key], _ locking: Request.Locking) -> Step {
+        let stage = Stage(replies: [], plan: nil, versions: keys.map(\.version), locking: locking)
+        return begin(stage, keys.map { KeyRequest(key: $0.key, operation: .version) }, Quorums())
+    }
+
     /// The reply that aborts the transaction if a watched key has changed or a read has failed.
-    private func refusal(after versions: [Reply]) -> Reply? {
-        if let failed = versions.first(where: \.isError) { return failed }
-        let areUnchanged = zip(watches, versions).allSatisfy {
-            WatchVersion.isUnchanged(since: $0.version, $1)
+    private static func refusal(after reads: Stage) -> Reply? {
+        if let failed = reads.replies.first(where: \.isError) { return failed }
+        let areUnchanged = zip(reads.versions, reads.replies).allSatisfy { version, reply in
+            version.map { WatchVersion.isUnchanged(since: $0, reply) } ?? true
         }
         return areUnchanged ? nil : .nullArray
     }
@@ -202,7 +227,9 @@ struct TransactionRun: Sendable {
     ) -> Part {
         targets.append(target)
         inFlightCount += 1
-        return Part(number: UInt32(targets.count - 1), request: request, quorums: quorums)
+        return Part(
+            number: UInt32(targets.count - 1), request: request, quorums: quorums,
+            locking: stage?.locking ?? .none)
     }
 
     private mutating func keep(_ reply: Reply, _ index: Int) {

@@ -7,7 +7,8 @@ internal import MartletRecords
 /// The running transactions of a shard, at most one per slot, and whose turn it is.
 ///
 /// Other commands on the slot wait in their key queues (`Line.transaction`). That isolates a
-/// transaction at this coordinator only, and a command that fails undoes none before it.
+/// transaction at this coordinator. Others are excluded only from the keys that `WatchLocks` names.
+/// A command that fails undoes none before it.
 struct Transactions: Sendable {
     struct Running: Sendable {
         let command: PendingCommand
@@ -16,6 +17,8 @@ struct Transactions: Sendable {
         var hold = Hold.none
         /// See `PinnedSlots`.
         var isPinned = false
+        /// The keys whose locks it keeps.
+        var lockedKeys: [ObjectKey] = []
     }
 
     enum Action {
@@ -56,11 +59,14 @@ struct Transactions: Sendable {
 
     mutating func beginPass() { (hasResumed, startedCount) = (false, 0) }
 
-    mutating func start(_ command: PendingCommand, _ transaction: SlotTransaction) {
+    mutating func start(_ command: PendingCommand, _ transaction: SlotTransaction, isOrdered: Bool)
+    {
         let slot = command.request.key.position.slot
         invariant(!isRunning(slot), "two transactions run on one slot")
         running[slot] = Running(
-            command: command, run: TransactionRun(transaction, in: command.request.key.database))
+            command: command,
+            run: TransactionRun(transaction, in: command.request.key.database, isOrdered: isOrdered)
+        )
         due.append(slot)
     }
 
@@ -71,10 +77,9 @@ struct Transactions: Sendable {
             switch step {
             case .wait: continue
             case .yield: yielded.insert(slot, at: slot == resumed ? 0 : yielded.count)
-            case .findBusy(let commands):
-                startedCount += commands.count / 8
+            case .findBusy(let keys):
+                startedCount += keys.count / 8
                 due.append(slot)
-                let keys = commands.flatMap { CommandTable.keys(in: $0.words) }
                 return .findBusy(slot: slot, keys: keys, in: transaction(on: slot).run.database)
             case .begin(let more):
                 startedCount += more.count
@@ -111,11 +116,17 @@ struct Transactions: Sendable {
             origin: .transaction(slot: slot, number: part.number),
             key: ObjectKey(part.request.key, in: part.request.database ?? database),
             operation: part.request.operation, consistency: consistency)
+        request.locking = part.locking
         request.beginByNs = whole.request.beginByNs
         return request
     }
 
     mutating func noteBusy(_ slot: UInt16, _ keys: [[UInt8]]) { running[slot]?.run.noteBusy(keys) }
+
+    mutating func noteLocked(_ key: ObjectKey) {
+        invariant(isRunning(key.position.slot), "no transaction is running")
+        running[key.position.slot]?.lockedKeys.append(key)
+    }
 
     mutating func noteReleased(_ slot: UInt16, commands: Int) {
         startedCount += commands

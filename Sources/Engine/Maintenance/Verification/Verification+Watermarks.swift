@@ -217,14 +217,17 @@ extension PeerMessage {
     /// The ID and ring position of a request that reads or changes a replica's data.
     fileprivate var exchangedData: (id: UInt64, position: UInt64)? {
         switch self {
-        case .write(let id, let key, _, _, _, _), .check(let id, let key, _, _): (id, key.position)
+        case .write(let id, let key, _, _, _, _), .check(let id, let key, _, _),
+            .lock(let id, let key, _, _, _):
+            (id, key.position)
         // They are all of one partition.
         case .handoff(let id, let entries): (id, entries.first?.key.position ?? 0)
         case .tree(let id, .tombstones(let position, _)), .tree(let id, .purge(let position, _, _)),
             .tree(let id, .keys(let position, _, _, _, _, _)):
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
-        case .forward, .tree, .hint, .hintsWanted, .epochWanted, .control, .execute, .executed,
+        case .forward, .unlock, .tree, .hint, .hintsWanted, .epochWanted, .control, .execute,
+            .executed,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:
             nil

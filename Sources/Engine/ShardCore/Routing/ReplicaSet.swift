@@ -81,6 +81,9 @@ final class ReplicaSet: Sendable {
     /// Whether this node may answer for the keys.
     var isServedHere: Bool { isHeldHere && !isUnverified }
 
+    /// Whether this node is a primary, and another node may coordinate the keys too.
+    var canLock: Bool { holders > 1 && isHeldHere }
+
     var fallbacks: ArraySlice<NodeNumber> { nodes[holders...] }
 
     /// The places of the fallbacks that a read may ask.

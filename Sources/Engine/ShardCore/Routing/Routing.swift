@@ -13,6 +13,7 @@ struct Routing: Sendable {
     private(set) var epoch: UInt64
     private(set) var flushStamp: Timestamp
     private(set) var featureLevel: FeatureLevel
+    private(set) var keyspaces: Keyspaces
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -51,6 +52,7 @@ struct Routing: Sendable {
         epoch = topology.epoch
         flushStamp = Timestamp(rawValue: topology.flushStamp)
         featureLevel = topology.featureLevel
+        keyspaces = topology.keyspaces
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -187,6 +189,7 @@ struct Routing: Sendable {
         epoch = topology.epoch
         flushStamp = stamp
         featureLevel = topology.featureLevel
+        keyspaces = topology.keyspaces
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)

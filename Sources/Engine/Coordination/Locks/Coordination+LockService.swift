@@ -1,0 +1,83 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRecords
+
+/// The replica's side of locks. A peer's lock request is a digest check that is served when the
+/// lock is granted, so the response shows what the previous holder has written.
+extension Coordination {
+    /// The longest lease. It bounds how long a stalled coordinator delays others.
+    private static let leaseMsMax: UInt32 = 2000
+    /// Locks per command that this shard may have in flight: several peers may each be as busy.
+    private static let locksPerCommandMax = 4
+
+    mutating func serveLock(
+        _ id: UInt64, on key: ObjectKey, isExclusive: Bool, _ check: KeyLocks.Check,
+        timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard timeoutMs > 0 else { return context.dropLate(id, link) }
+        guard context.accepts(check.header, about: key) else {
+            return context.refuse(id, .epoch, link)
+        }
+        guard keyLocks.count < Self.locksPerCommandMax * limits.count else {
+            return context.refuse(id, .overloaded, link)
+        }
+        let lock = KeyLocks.Lock(
+            owner: KeyLocks.Owner(round: id, link: link), isExclusive: isExclusive,
+            expiresNs: Self.leaseEndNs(timeoutMs: timeoutMs, context.now), check: check)
+        if keyLocks.add(lock, on: key) { grantLocks(on: key, &store, &context) }
+    }
+
+    static func leaseEndNs(timeoutMs: UInt32, _ now: Now) -> UInt64 {
+        now.monotonicNs + UInt64(min(timeoutMs, leaseMsMax)) * 1_000_000
+    }
+
+    /// Releases a lock, or withdraws a request for one.
+    mutating func unlock(
+        _ key: ObjectKey, of owner: KeyLocks.Owner, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        // It has expired or was refused.
+        guard let lock = keyLocks.remove(owner, from: key) else { return }
+        if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
+        if lock.isExclusive { grantLocks(on: key, &store, &context) }
+    }
+
+    /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
+    /// may still have to supersede what it did not know.
+    mutating func grantLocks(
+        on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
+        if injected(.locksBesideOverwrites) { isOverwriting = false }
+        guard !isOverwriting else { return }
+        for lock in keyLocks.grant(on: key) {
+            let id = lock.owner.round
+            guard let link = lock.owner.link, let check = lock.check else {
+                notices.post(.ownLockGranted(round: id), &context)
+                continue
+            }
+            // A load is never given up early: the response tells the peer that the disk works.
+            serve(
+                .check(link, id: id, fingerprint: check.fingerprint), id: id, key, check.header,
+                UInt32(StalledPeers.excludedNsMax / 1_000_000), link: link, &store, &context)
+        }
+    }
+
+    mutating func expireLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for (key, lock) in keyLocks.expired(nowNs: context.now.monotonicNs) {
+            context.counters.lockTimeouts += 1
+            unlock(key, of: lock.owner, &store, &context)
+        }
+    }
+
+    /// Releases the locks of a node that has become unreachable.
+    mutating func dropLocks(
+        of node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        stalledPeers.remove(node)
+        for (key, lock) in keyLocks.all where lock.check?.node == node {
+            unlock(key, of: lock.owner, &store, &context)
+        }
+    }
+}

@@ -1,0 +1,266 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletReplication
+
+/// Locks that a round has taken and not yet released.
+struct HeldLocks: Sendable {
+    let round: UInt64
+    let replicas: ReplicaSet
+    let places: PlaceSet
+}
+
+/// The coordinator's side of `ordered` mode.
+///
+/// A command that depends on its key's value reads it in a *locking round*: a quorum read that also
+/// waits for a lock at every responsive holder (`RoundLocks`). The locks are released behind the
+/// command's write, on the same connections. A plain `SET` takes no lock unless it finds one at its
+/// own coordinator, and a read never does.
+///
+/// The command always runs where it is coordinated. So when a replica fails, the round goes on
+/// without its lock, and no outcome is unknown.
+extension Coordination {
+    /// The longest wait for a lock, and for one at a node that is suspect already.
+    private static let lockWaitMsMax: UInt32 = 1000
+    private static let suspectWaitMs: UInt32 = 100
+    private static let lockWaitMsMin: UInt32 = 5
+
+    /// How long a command waits for replicas that its quorum does not need. The other half of its
+    /// timeout is for running without them.
+    static func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
+        UInt64(max(lockWaitMsMin, min(timeoutMs / 2, lockWaitMsMax))) * 1_000_000
+    }
+
+    /// Marks a command that needs its key's lock whatever other commands do.
+    @inline(__always)
+    static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
+        guard request.operation.kind == .readModifyWrite, request.operation.readsReplicas,
+            context.isOrdered(request.key)
+        else { return }
+        request.locking = .wanted
+    }
+
+    /// Whether the command is a plain `SET` that must wait for the lock, since somebody has it.
+    @inline(__always)
+    mutating func meetsLock(
+        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Bool {
+        if injected(.overwritesLockedKeys) { return false }
+        guard !keyLocks.isEmpty, request.locking == .none, request.operation.kind == .blindWrite
+        else { return false }
+        return replicas.canLock && keyLocks.contains(request.key) && keptLocks[request.key] == nil
+            && context.isOrdered(request.key)
+    }
+
+    /// Makes such a `SET` wait for a locking round, but no longer than the round waits for locks.
+    mutating func requireLock(for id: EntryID, _ context: inout ShardContext) {
+        queues.update(id) { request in
+            request.locking = .wanted
+            request.consistency = request.consistency.withoutReadQuorum
+        }
+        let command = queues[id].command
+        let waitNs = Self.lockWaitNs(timeoutMs: command.request.consistency.timeoutMs)
+        queues.setTimer(of: id, atNs: min(command.deadlineNs, context.now.monotonicNs + waitNs))
+    }
+
+    /// Lets a `SET` whose timer has run out go ahead without the lock. Returns whether it was one.
+    mutating func waiveLock(for id: EntryID, _ context: inout ShardContext) -> Bool {
+        let request = queues[id].command.request
+        guard request.locking == .wanted, request.operation.kind == .blindWrite else {
+            return false
+        }
+        context.counters.lockTimeouts += 1
+        queues.update(id) { $0.locking = .waived }
+        return true
+    }
+
+    // MARK: Acquiring
+
+    /// Chooses where a round locks, and makes its quorum wait for those places.
+    @inline(never)
+    mutating func planLocks(
+        on key: ObjectKey, _ replicas: ReplicaSet, timeoutMs: UInt32, _ quorum: inout ReadQuorum,
+        _ context: inout ShardContext
+    ) -> RoundLocks {
+        guard keptLocks[key] == nil else {
+            var locks = RoundLocks()
+            locks.isLocking = true
+            return locks
+        }
+        var (places, timeoutMs) = (PlaceSet(), timeoutMs)
+        for place in 0..<replicas.holders {
+            let node = replicas.nodes[place]
+            if place != replicas.own {
+                guard context.routing.canReach(node), !stalledPeers.contains(node) else { continue }
+                if context.routing.isSuspect(node) {
+                    timeoutMs = min(timeoutMs, 2 * Self.suspectWaitMs)
+                }
+                if place < replicas.primaries { _ = quorum.askAlso(place) }
+            }
+            places.insert(place)
+        }
+        quorum.hold()
+        var locks = RoundLocks(at: places, of: replicas)
+        locks.untilNs = context.now.monotonicNs + Self.lockWaitNs(timeoutMs: timeoutMs)
+        return locks
+    }
+
+    /// Requests the locks of a round that has just started.
+    @inline(never)
+    mutating func beginLocking(
+        _ id: UInt64, _ locks: RoundLocks, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let nowNs = context.now.monotonicNs
+        context.counters.lockRounds += 1
+        for place in 0..<replicas.primaries
+        where locks.places.contains(place) && place != replicas.own {
+            _ = reads.latencies.noteRequest(to: replicas.nodes[place], nowNs: nowNs)
+        }
+        reads.deadlines.schedule(id, atNs: locks.untilNs, nowNs: nowNs)
+        requestLocks(at: locks.places.subtracting(locks.deferred), of: id, &store, &context)
+    }
+
+    private mutating func requestLocks(
+        at places: PlaceSet, of id: UInt64, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard let round = reads.rounds[id] else { fatalError("the read has ended") }
+        let (replicas, timeoutMs) = (round.replicas, context.remainingMs(until: round.deadlineNs))
+        let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
+        for place in 0..<replicas.holders where places.contains(place) {
+            let isExclusive = round.locks.arbiters.contains(place)
+            guard place == replicas.own else {
+                let message = PeerMessage.lock(
+                    id: id, key: PeerKey(round.key), isExclusive: isExclusive,
+                    fingerprint: round.fingerprint, patienceMs: timeoutMs)
+                context.send(
+                    message, to: replicas.nodes[place], about: replicas,
+                    after: context.batches.left(of: hold))
+                continue
+            }
+            let lock = KeyLocks.Lock(
+                owner: KeyLocks.Owner(round: id, link: nil), isExclusive: isExclusive,
+                expiresNs: Self.leaseEndNs(timeoutMs: timeoutMs, context.now))
+            let isNew = keyLocks.add(lock, on: round.key)
+            invariant(isNew, "a round has locked its key twice")
+            grantLocks(on: round.key, &store, &context)
+        }
+    }
+
+    /// A holder has granted or refused its lock, or has become unreachable.
+    @inline(__always)
+    mutating func noteLockResponse(
+        _ id: UInt64, from node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard reads.rounds.look(id, { $0?.isAwaitingLocks ?? false }) else { return }
+        continueLocking(id, after: node, &store, &context)
+    }
+
+    @inline(never)
+    private mutating func continueLocking(
+        _ id: UInt64, after node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let isLost = node != context.routing.node && !context.routing.canReach(node)
+        let progress = reads.rounds.update(id) { round -> (PlaceSet, ReadQuorum.Effect) in
+            // A fallback has responded to a check.
+            guard let place = round.replicas.holderPlace(of: node) else {
+                return (PlaceSet(), .none)
+            }
+            // The commands try again with the next arbiter.
+            if isLost, round.locks.arbiters.contains(place) { round.isStale = true }
+            let next = round.locks.noteResponse(from: place)
+            return (next, round.locks.awaited.isEmpty ? round.resume() : .none)
+        }
+        guard let (next, effect) = progress else { fatalError("the read has ended") }
+        if !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
+        continueRead(id, with: effect, &store, &context)
+    }
+
+    /// Goes on without the locks that have not been granted in time.
+    mutating func giveUpLocking(
+        _ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let (silent, unasked) = reads.rounds.update(id, { $0.locks.giveUp() }),
+            let round = reads.rounds[id]
+        else { fatalError("the read has ended") }
+        context.counters.lockTimeouts += 1
+        var hasLostArbiter = false
+        for place in 0..<round.replicas.holders
+        where silent.contains(place) && place != round.replicas.own {
+            let node = round.replicas.nodes[place]
+            stalledPeers.add(node, owing: id, nowNs: context.now.monotonicNs)
+            context.noteTimeout(of: node)
+            if round.locks.arbiters.contains(place) { hasLostArbiter = true }
+        }
+        requestLocks(at: unasked, of: id, &store, &context)
+        let effect = reads.rounds.update(id) { round in
+            if hasLostArbiter { round.isStale = true }
+            return round.resume()
+        }
+        continueRead(id, with: effect, &store, &context)
+    }
+
+    // MARK: Releasing
+
+    /// Releases the locks of a round that has ended, unless a transaction has taken them over.
+    @inline(__always)
+    mutating func releaseLocks(
+        of result: ReadRound.Result, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard !result.lockedPlaces.isEmpty else { return }
+        let key = queues[result.queue].key
+        guard keptLocks.isEmpty || keptLocks[key]?.round != result.id else { return }
+        release(result.heldLocks, on: key, &store, &context)
+    }
+
+    /// Keeps the round's locks until the transaction on the key's slot has ended.
+    mutating func keepLocks(of result: ReadRound.Result, on key: ObjectKey) {
+        if injected(.releasesWatchedKeys) { return }
+        // The transaction has the lock already, or this node is the only holder by now.
+        guard !result.lockedPlaces.isEmpty else { return }
+        let earlier = keptLocks.updateValue(result.heldLocks, forKey: key)
+        invariant(earlier == nil, "a transaction has locked a key twice")
+        transactions.noteLocked(key)
+    }
+
+    mutating func releaseKeptLocks(
+        on keys: [ObjectKey], _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for key in keys {
+            guard let locks = keptLocks.removeValue(forKey: key) else {
+                fatalError("a transaction has lost its lock")
+            }
+            release(locks, on: key, &store, &context)
+        }
+    }
+
+    @inline(never)
+    private mutating func release(
+        _ locks: HeldLocks, on key: ObjectKey, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let (replicas, message) = (locks.replicas, PeerMessage.unlock(locks.round, PeerKey(key)))
+        // It must not overtake the writes that were made under the lock.
+        var hold = context.batches.holdForStores
+        if injected(.unlocksBeforeWriting) { hold = .none }
+        for place in 0..<replicas.holders where locks.places.contains(place) {
+            if place == replicas.own {
+                unlock(key, of: KeyLocks.Owner(round: locks.round, link: nil), &store, &context)
+            } else {
+                context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
+            }
+        }
+    }
+}
+
+extension ReadRound.Result {
+    fileprivate var heldLocks: HeldLocks {
+        HeldLocks(round: id, replicas: replicas, places: lockedPlaces)
+    }
+}

@@ -1,0 +1,113 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRecords
+
+/// The locks that coordinators hold or wait for at this replica.
+///
+/// Every lock keeps this node from coordinating an unlocked `SET` of its key. Exclusive locks also
+/// exclude each other, and are granted in order of arrival. Locks live in memory and expire, since
+/// they only avoid conflicts: writes that race without them are merged.
+struct KeyLocks: Sendable {
+    /// A lock belongs to a read round.
+    struct Owner: Equatable, Sendable {
+        let round: UInt64
+        /// Nil for a round of this shard.
+        let link: LinkID?
+    }
+
+    /// The digest check that is served when a peer's lock is granted.
+    struct Check: Sendable {
+        let node: NodeNumber
+        let fingerprint: UInt64
+        let header: PeerFrameHeader
+    }
+
+    struct Lock: Sendable {
+        let owner: Owner
+        let isExclusive: Bool
+        let expiresNs: UInt64
+        /// Nil for a round of this shard.
+        var check: Check?
+        var isGranted = false
+        fileprivate var sequence: UInt64 = 0
+
+        init(owner: Owner, isExclusive: Bool, expiresNs: UInt64, check: Check? = nil) {
+            self.owner = owner
+            self.isExclusive = isExclusive
+            self.expiresNs = expiresNs
+            self.check = check
+        }
+    }
+
+    /// Each key's locks in order of arrival; never empty. Looked up, or iterated in sorted order.
+    private var locks: [ObjectKey: [Lock]] = [:]
+    private var lastSequence: UInt64 = 0
+    private(set) var count = 0
+    /// No lock expires earlier.
+    private var firstExpiryNs = UInt64.max
+
+    @inline(__always) var isEmpty: Bool { count == 0 }
+
+    @inline(__always)
+    func contains(_ key: ObjectKey) -> Bool { count > 0 && locks[key] != nil }
+
+    /// Returns false for a duplicate.
+    mutating func add(_ lock: Lock, on key: ObjectKey) -> Bool {
+        var lock = lock
+        lastSequence += 1
+        lock.sequence = lastSequence
+        guard locks[key, default: []].appendIfNew(lock) else { return false }
+        count += 1
+        firstExpiryNs = min(firstExpiryNs, lock.expiresNs)
+        return true
+    }
+
+    /// - Returns: nil if the lock has expired.
+    mutating func remove(_ owner: Owner, from key: ObjectKey) -> Lock? {
+        guard var all = locks.removeValue(forKey: key) else { return nil }
+        defer { if !all.isEmpty { locks[key] = all } }
+        guard let index = all.firstIndex(where: { $0.owner == owner }) else { return nil }
+        count -= 1
+        return all.remove(at: index)
+    }
+
+    /// Grants the key's locks that need not wait any longer, and returns them.
+    mutating func grant(on key: ObjectKey) -> InlineFirst<Lock> {
+        locks[key]?.grant() ?? InlineFirst()
+    }
+
+    /// The locks that have expired. Scans the table only if one may have.
+    mutating func expired(nowNs: UInt64) -> [(key: ObjectKey, lock: Lock)] {
+        guard firstExpiryNs <= nowNs else { return [] }
+        let all = all
+        firstExpiryNs = all.map(\.lock.expiresNs).filter { $0 > nowNs }.min() ?? .max
+        return all.filter { $0.lock.expiresNs <= nowNs }
+    }
+
+    /// All locks, those of the key with the oldest one first.
+    var all: [(key: ObjectKey, lock: Lock)] {
+        locks.sorted { $0.value[0].sequence < $1.value[0].sequence }
+            .flatMap { key, all in all.map { (key, $0) } }
+    }
+}
+
+extension [KeyLocks.Lock] {
+    fileprivate mutating func appendIfNew(_ lock: KeyLocks.Lock) -> Bool {
+        guard !contains(where: { $0.owner == lock.owner }) else { return false }
+        append(lock)
+        return true
+    }
+
+    fileprivate mutating func grant() -> InlineFirst<KeyLocks.Lock> {
+        var (granted, isTaken) = (InlineFirst<KeyLocks.Lock>(), false)
+        for index in indices {
+            if injected(.sharesExclusiveLocks) { isTaken = false }
+            let mustWait = self[index].isExclusive && exchange(&isTaken, with: true)
+            guard !mustWait, !self[index].isGranted else { continue }
+            self[index].isGranted = true
+            granted.append(self[index])
+        }
+        return granted
+    }
+}

@@ -1,0 +1,80 @@
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletReplication
+
+/// The locks that one read round takes on its key, by place.
+///
+/// It locks every responsive holder, and exclusively the *arbiter*: the one with the lowest node
+/// number among the primaries. While a partition moves, the old and the new replicas each have an
+/// arbiter. Coordinators whose topologies can coexist share one of the two sets, and so an arbiter.
+/// Two arbiters are locked in the order of their numbers, which rules out deadlock.
+struct RoundLocks: Sendable {
+    /// Whether the round serves commands that need the lock. It may have taken none itself, if a
+    /// transaction of this shard keeps the key locked.
+    var isLocking = false
+    /// Where a lock is held or requested, or will be.
+    private(set) var places = PlaceSet()
+    private(set) var arbiters = PlaceSet()
+    /// The places that have not responded yet.
+    private(set) var awaited = PlaceSet()
+    /// The second arbiter, until the first has responded.
+    private(set) var deferred = PlaceSet()
+    /// When the round stops waiting.
+    var untilNs: UInt64 = 0
+
+    init() {}
+
+    /// - Parameter places: the holders that are expected to respond, including this node.
+    init(at places: PlaceSet, of replicas: ReplicaSet) {
+        (isLocking, self.places, awaited) = (true, places, places)
+        func arbiter(among set: PlaceSet) -> Int? {
+            (0..<replicas.holders).filter(set.intersection(places).contains)
+                .min { replicas.nodes[$0] < replicas.nodes[$1] }
+        }
+        guard let current = arbiter(among: PlaceSet(first: replicas.primaries)) else {
+            fatalError("a coordinator that locks is a primary")
+        }
+        arbiters.insert(current)
+        if injected(.locksOneArbiter) { return }
+        guard let other = replicas.nextPrimaries.flatMap(arbiter), other != current else { return }
+        arbiters.insert(other)
+        deferred.insert(replicas.nodes[other] < replicas.nodes[current] ? current : other)
+    }
+
+    /// The place has granted or refused its lock. Returns the places to ask now.
+    mutating func noteResponse(from place: Int) -> PlaceSet {
+        guard awaited.remove(place), arbiters.contains(place) else { return PlaceSet() }
+        return exchange(&deferred, with: PlaceSet()).intersection(awaited)
+    }
+
+    /// Stops waiting. Returns the places that were asked and are silent, and those never asked.
+    mutating func giveUp() -> (silent: PlaceSet, unasked: PlaceSet) {
+        defer { (awaited, deferred) = (PlaceSet(), PlaceSet()) }
+        return (awaited.subtracting(deferred), deferred.intersection(awaited))
+    }
+}
+
+/// Peers that have let a request wait for too long. Commands neither lock nor wait for them until
+/// that request is answered, so a hung node or disk delays each coordinator once.
+struct StalledPeers: Sendable {
+    /// In case the response is lost.
+    static let excludedNsMax: UInt64 = 10_000_000_000
+
+    private var peers: [(node: NodeNumber, request: UInt64, untilNs: UInt64)] = []
+
+    @inline(__always) var isEmpty: Bool { peers.isEmpty }
+
+    func contains(_ node: NodeNumber) -> Bool { peers.contains { $0.node == node } }
+
+    mutating func add(_ node: NodeNumber, owing request: UInt64, nowNs: UInt64) {
+        if !contains(node) { peers.append((node, request, nowNs + Self.excludedNsMax)) }
+    }
+
+    mutating func noteResponse(to request: UInt64?, from node: NodeNumber) {
+        peers.removeAll { $0.node == node && $0.request == request }
+    }
+
+    mutating func remove(_ node: NodeNumber) { peers.removeAll { $0.node == node } }
+
+    mutating func tick(nowNs: UInt64) { peers.removeAll { $0.untilNs <= nowNs } }
+}
