@@ -255,7 +255,7 @@ public struct PlantedBug: Sendable {
         case .lowersQuorumsEarly: ("r and w drop before the n that they are meant for has", 1000)
         case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
         case .locksOneArbiter: ("coordinators lock different arbiters during a move", 5000)
-        case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 20_000)
+        case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 3000)
         case .overwritesLockedKeys: ("a SET ignores the locks on its key", 100)
         case .unlocksBeforeWriting: ("a lock's release overtakes its write", 100)
         case .releasesWatchedKeys: ("a write comes between WATCH's check and the commands", 300)
