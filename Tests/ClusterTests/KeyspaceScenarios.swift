@@ -87,7 +87,8 @@ extension ClusterScenarios.KeyspaceScenarios {
         try cluster.waitUntilReady()
         for node in cluster.nodes { #expect(try prefixes(node) == ["a:"]) }
         let explained = try cluster[1].martletctl("explain", "a:1").output
-        #expect(explained.contains("\nKeyspace 'a:': r = 2, w = 3, pr = 0, pw = 0, dw = 0\n"))
+        let policy = "r = 2, w = 3, pr = 0, pw = 0, dw = 0, mode = ordered"
+        #expect(explained.contains("\nKeyspace 'a:': \(policy)\n"))
         // There may be no leader yet.
         try wait(for: "it to be unset") {
             try cluster[1].martletctl("keyspace", "unset", "a:").isSuccess
