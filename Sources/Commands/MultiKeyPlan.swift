@@ -25,8 +25,8 @@ protocol MultiKeyCommand: Sendable {
     /// default.
     var wrongTypeReply: Reply? { get }
 
-    /// Whether the command names another database than 0; false by default.
-    var namesDatabase: Bool { get }
+    /// The database among the command's arguments; nil by default.
+    var namedDatabase: Database? { get }
 
     /// Tells the command its connection's database, before the first step. Most need not know.
     mutating func select(_ database: Database)
@@ -38,7 +38,7 @@ extension MultiKeyCommand {
     var outlivesClient: Bool { false }
     var handlesErrors: Bool { false }
     var wrongTypeReply: Reply? { nil }
-    var namesDatabase: Bool { false }
+    var namedDatabase: Database? { nil }
     func select(_: Database) {}
 }
 
@@ -81,8 +81,8 @@ public struct MultiKeyPlan: Sendable {
     /// Whether the plan must go on, with its replies, if the client disconnects now.
     public var outlivesClient: Bool { command.outlivesClient }
 
-    /// Whether the command names another database than 0.
-    public var namesDatabase: Bool { command.namesDatabase }
+    /// The database among the command's arguments.
+    public var namedDatabase: Database? { command.namedDatabase }
 
     /// Call before the first step, unless the connection is in database 0.
     public mutating func select(_ database: Database) { command.select(database) }

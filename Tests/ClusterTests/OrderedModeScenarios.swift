@@ -59,7 +59,35 @@ extension ClusterScenarios.OrderedModeScenarios {
         #expect(Set(pops.joined().map { "\($0)" }).count == 300)
     }
 
-    @Test func `WATCH misses no write through another node`() throws {
+    @Test func `one MSETNX of a single key wins`() throws {
+        let cluster = try Cluster(nodes: 3)
+        let claims = try withoutStall(cluster) { round in
+            try race(cluster.ports, (0..<100).map { ["MSETNX", "lock\(round).\($0)", "1"] })
+        }
+        #expect((0..<100).allSatisfy { key in claims.count { $0[key] == .integer(1) } == 1 })
+    }
+
+    @Test func `transactions that copy a watched key between two databases do not deadlock`() throws
+    {
+        let cluster = try Cluster(nodes: 3)
+        let ports = cluster.ports
+        let replies = try withoutStall(cluster) { round in
+            let key = "copied\(round)"
+            return try concurrently(2) { database in
+                let connection = try RedisConnection(port: ports[database + 1])
+                _ = try connection.pipeline([["SELECT", "\(database)"], ["SET", key, "v"]])
+                let copy = ["COPY", key, key, "DB", "\(1 - database)", "REPLACE"]
+                return try (0..<30).flatMap { _ in
+                    try connection.pipeline([["WATCH", key], ["MULTI"], copy, ["EXEC"]])
+                }
+            }
+        }
+        #expect(replies.joined().contains(.array([.integer(1)])))
+    }
+
+    /// Also beside commands on no key and on other slots.
+    @Test(arguments: [[], [["PING"], ["INCR", "attempts"]]])
+    func `WATCH misses no write through another node`(others: [[String]]) throws {
         let cluster = try Cluster(nodes: 3)
         let ports = cluster.ports
         let total = try withoutStall(cluster) { round in
@@ -75,8 +103,11 @@ extension ClusterScenarios.OrderedModeScenarios {
                         ])[1],
                         let value = Int(String(decoding: bytes, as: UTF8.self))
                     else { throw Failure("no number") }
-                    let commands = [["MULTI"], ["SET", key, "\(value + 1)"], ["EXEC"]]
-                    if try connection.pipeline(commands).last == .array([.ok]) { added += 1 }
+                    let commands = [["MULTI"]] + others + [["SET", key, "\(value + 1)"], ["EXEC"]]
+                    if case .array(let replies) = try connection.pipeline(commands).last {
+                        #expect(replies.count == others.count + 1 && replies.last == .ok)
+                        added += 1
+                    }
                 }
             }
             return try cluster[1].call("GET", key)

@@ -77,7 +77,7 @@ struct IdempotentCall: MultiKeyCommand {
     var outlivesClient: Bool { plan.outlivesClient }
     /// The claim must be withdrawn after an error.
     var handlesErrors: Bool { true }
-    var namesDatabase: Bool { plan.namesDatabase }
+    var namedDatabase: Database? { plan.namedDatabase }
 
     mutating func select(_ database: Database) { plan.select(database) }
 

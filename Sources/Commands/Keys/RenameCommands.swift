@@ -104,7 +104,7 @@ private struct KeyCopy: MultiKeyCommand {
         }
     }
 
-    var namesDatabase: Bool { destinationDatabase ?? .zero != .zero }
+    var namedDatabase: Database? { destinationDatabase }
 
     mutating func select(_ database: Database) { self.database = database }
 

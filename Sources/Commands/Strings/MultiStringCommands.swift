@@ -31,7 +31,9 @@ enum MultiStringCommands {
             tips: ["request_policy:multi_shard", "response_policy:agg_min"],
             complexity: "O(N) where N is the number of keys to set.",
             summary: "Set multiple keys to multiple values, only if none of the keys exist",
-            run: .plan(MultiSetIfAbsent.init)),
+            run: .keyOrPlan(StringCommands.setNX) { arguments throws(CommandFailure) in
+                arguments.argumentCount == 3 ? nil : try MultiSetIfAbsent(arguments)
+            }),
     ]
 }
 

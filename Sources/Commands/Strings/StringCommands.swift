@@ -259,7 +259,7 @@ enum StringCommands {
         }
     }
 
-    private static func setNX(_ arguments: ArgumentList) -> KeyOperation {
+    static func setNX(_ arguments: ArgumentList) -> KeyOperation {
         let value = arguments.argument(2)
         return KeyOperation(
             .readModifyWrite, payloadSize: value.count, workload: .stores(value.count),

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 
@@ -46,7 +47,9 @@ extension ClientSession {
         let inner =
             command == .dynamoCall ? CommandUse.all(in: input.parser).last?.spec.id : command
         guard let inner, inner.needsCollections else {
-            guard case .plan(let plan) = invocation, plan.namesDatabase else { return nil }
+            guard case .plan(let plan) = invocation, plan.namedDatabase ?? .zero != .zero else {
+                return nil
+            }
             return refusalOfDatabases()
         }
         do throws(TopologyRefusal) {

@@ -10,6 +10,8 @@ struct TransactionExecution {
         case whole
         /// An array for the commands in these places.
         case slot([Int])
+        /// The same for `TransactionScript.guarded`. Anything else ends the transaction.
+        case guarded([Int])
         case command(Int)
         /// A watched key, which must still have this version.
         case unchanged(Int64)
@@ -72,7 +74,7 @@ struct TransactionExecution {
 
     init(watching keys: [[UInt8]]) {
         commands = []
-        script = TransactionScript(count: 0, watched: []) { _ in nil }
+        script = TransactionScript([], watched: [])
         replies = []
         durationsNs = []
         (bytes, baseBytes) = (0, 0)
@@ -122,7 +124,8 @@ struct TransactionExecution {
         }
         switch expected[answered] {
         case .whole: for place in durationsNs.indices { durationsNs[place] = ns }
-        case .slot(let places): for place in places { durationsNs[place] = ns }
+        case .slot(let places), .guarded(let places):
+            for place in places { durationsNs[place] = ns }
         case .command(let place): durationsNs[place] = ns
         case .unchanged, .version: break
         }
@@ -135,6 +138,12 @@ struct TransactionExecution {
                 return
             }
             for (place, part) in zip(places, parts) { replies[place] = part }
+        case .guarded(let places):
+            if case .array(let parts) = reply, parts.count == places.count {
+                for (place, part) in zip(places, parts) { replies[place] = part }
+            } else {
+                result = reply == .null ? .nullArray : reply
+            }
         case .command(let place): replies[place] = reply
         case .unchanged(let version):
             guard !WatchVersion.isUnchanged(since: version, reply) else { break }

@@ -86,10 +86,14 @@ struct TransactionCommands: CommandHandler {
         }
         var slot: UInt16?
         var consistency: ConsistencyOverride?
-        if case .key(let request) = invocation {
+        switch invocation {
+        case .key(let request):
             slot = Position(of: request.key).slot
             consistency = request.consistency
-        } else if !CommandUse.readsUnnamedKeys(ArgumentList(words)) {
+        // A transaction orders its locks within one database, and could deadlock across two.
+        case .plan(let plan) where plan.namedDatabase != nil: break
+        case .plan, .session, .failure:
+            if CommandUse.readsUnnamedKeys(ArgumentList(words)) { break }
             let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
             slot = slots.first.flatMap { first in slots.allSatisfy { $0 == first } ? first : nil }
         }
@@ -153,13 +157,15 @@ struct TransactionCommands: CommandHandler {
         }
         let slots = watched.map { $1 == session.options.database ? Position(of: $0.key).slot : nil }
         let (commands, denials) = permitted(queued.commands)
-        let script = TransactionScript(count: commands.count, watched: slots) { commands[$0].slot }
+        let script = TransactionScript(commands, watched: slots)
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
         state.execution?.denials = denials
         state.execution?.words = words
         leaveCommand()
         if script.isOneSlot {
             begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
+        } else if !script.guarded.isEmpty {
+            begin(script.guarded, watches: watched.map(\.watch), .guarded(script.guarded))
         } else {
             for (watch, database) in watched {
                 state.execution?.expect(.unchanged(watch.version))
@@ -218,7 +224,7 @@ struct TransactionCommands: CommandHandler {
             let step = running.nextStep()
             state.execution = running
             switch step {
-            case .slots(let slots): for slot in slots { begin(slot.commands, .commands) }
+            case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
             case .command(let index):
                 state.execution?.expect(.command(index))
                 let words = running.commands[index].words
@@ -234,11 +240,10 @@ struct TransactionCommands: CommandHandler {
         session.pending.command = nil
     }
 
-    private enum Answer { case whole, commands }
-
     /// Hands commands on keys of one slot to their coordinator.
     private func begin(
-        _ indices: [Int], watches: [SlotTransaction.Watch] = [], _ kind: Answer
+        _ indices: [Int], watches: [SlotTransaction.Watch] = [],
+        _ expected: TransactionExecution.Expected
     ) {
         guard let commands = state.execution?.commands, let first = indices.first,
             let key = CommandTable.keys(in: commands[first].words).first
@@ -249,7 +254,7 @@ struct TransactionCommands: CommandHandler {
                 SlotTransaction.Command(
                     words: commands[index].words, quorums: quorums(commands[index]))
             })
-        state.execution?.expect(kind == .whole ? .whole : .slot(indices))
+        state.execution?.expect(expected)
         let narrowest = desk.rules.narrowest {
             watches.map(\.key) + transaction.commands.flatMap { CommandTable.keys(in: $0.words) }
         }
