@@ -19,6 +19,8 @@ final class Machine {
     var servedLevel = FeatureLevel.initial
     /// How far its wall clock is ahead.
     var skewMs: Int64 = 0
+    /// Whether its disk has ever been replaced by an earlier one.
+    var wasRestored = false
     /// Where the common clock stood when its last process ended, while the machine runs on.
     var clockMarkNs: Int64?
     /// Counts starts: what was planned for an earlier life does not happen.

@@ -57,6 +57,15 @@ import Testing
         #expect(kind(history, shown: 0) == .lost)
     }
 
+    @Test func `an expiring value below a majority may beat a later one`() {
+        var history = PlainHistory()
+        history.numbers = CommandRecord.Numbers(n: 3, r: 2, w: 1)
+        history.add("SET k 1 PX 50", .line("OK"), 0...5)
+        history.numbers = CommandRecord.Numbers(n: 3, r: 2, w: 2)
+        history.add("SET k 2", .line("OK"), 20...25)
+        #expect(kind(history, shown: 0) == nil)
+    }
+
     @Test func `a scan of too few replicas may miss what others have`() {
         var history = PlainHistory()
         history.numbers = CommandRecord.Numbers(n: 3, r: 2, w: 2)

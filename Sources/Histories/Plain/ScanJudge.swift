@@ -72,7 +72,11 @@ public struct ScanJudge {
         let mayHaveDeadline = acts.contains { $0.deadline(rules) != nil }
         let isThere = known.contains { maker in
             maker.mayMake && !mayRemove(maker) && (maker.setsForEver || !mayHaveDeadline)
-                && removers.allSatisfy { $0.record.endNs < maker.record.calledNs }
+                && removers.allSatisfy { remover in
+                    // A value that no majority had can win by its timestamp, and then expire.
+                    remover.record.endNs < maker.record.calledNs
+                        && (remover.isStrict || remover.deadline(rules) == nil)
+                }
         }
         if isThere { return .there }
         let isAbsent = known.contains { remover in

@@ -66,11 +66,13 @@ final class ReadChecker: Checker {
         }
         guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
         let recent = scene.madeSinceFlush(of: read.key).suffix(Self.writesMax)
-        // Contexts forget members that are gone; what their writes have replaced stays so.
+        // Contexts forget members that are gone, and a restored replica forgets the purged writes
+        // that it still had. What those writes have replaced stays so.
         let buried = scene.cluster.buried(key: read.key)
+        let wasRestored = scene.cluster.nodes.contains(where: \.wasRestored)
         let retired = recent.filter {
             !context.contains($0) && buried.contains($0)
-                && scene.cluster[Int($0.actor.node.rawValue)].isRetired
+                && (wasRestored || scene.cluster[Int($0.actor.node.rawValue)].isRetired)
         }
         for dot in recent where context.contains(dot) {
             // Of a value that was written twice one may be replaced and the other shown.

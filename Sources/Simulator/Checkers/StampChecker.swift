@@ -19,6 +19,8 @@ final class StampChecker: Checker {
     private var latest: [Holding: Timestamp] = [:]
     /// Looked up and never iterated.
     private var known: [Holding: [Dot]] = [:]
+    /// By node: the common time of its last store. Looked up and never iterated.
+    private var storedMs: [Int: UInt64] = [:]
     private static let dotsMax = 8
 
     func observe(_ observation: Observation, in scene: Scene) {
@@ -35,12 +37,16 @@ final class StampChecker: Checker {
     private func note(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         let holding = Holding(node: node, key: key)
         let number = scene.cluster[node].number
+        let nowMs = scene.cluster.now(node).wallMs
+        // A shard's clock may follow the common one back. Superseded stamps then bind nobody.
+        if let lastMs = storedMs.updateValue(nowMs, forKey: node), lastMs > nowMs {
+            latest = latest.filter { $0.key.node != node }
+        }
         let before =
             latest[holding]
             ?? scene.cluster[node].disk.records[key]
             .flatMap { try? Object(decoding: $0) }?.latestStamp ?? .zero
         // Stamps that no right clock can have given are settled, and forgotten with that.
-        let nowMs = scene.cluster.now(node).wallMs
         let isSettled = before.wallMs > nowMs + scene.cluster.options.driftMsMax
         let own = object.entries.filter { $0.dot.actor.node == number }
         for entry in own where !(known[holding]?.contains(entry.dot) ?? false) {
