@@ -42,6 +42,9 @@ public struct Overwrite: Sendable {
         /// earlier ones: whoever makes one has asked a quorum.
         public var others: [Dot] = []
         public var marks: [CounterMark] = []
+        /// The overwrite's dot, if a majority held `registers` before it, so that no quorum read
+        /// can have shown it.
+        public var unseen: Dot?
 
         public init() {}
 
@@ -132,13 +135,22 @@ extension Object {
     /// Lifts what a client sees beside the registers `earlier` above them, and says whether there
     /// was anything: the value of an overwrite which they came before, or of one that has replaced
     /// it since.
-    public mutating func lift(above earlier: [Dot]) -> Bool {
+    ///
+    /// - Parameter unseen: see `Overwrite.Rest.unseen`. That write, or its coordinator's next, is
+    ///   lifted in preference: another value may have been shown and replaced already.
+    public mutating func lift(above earlier: [Dot], preferring unseen: Dot? = nil) -> Bool {
+        func isPreferred(_ entry: Entry) -> Bool {
+            unseen.map { entry.dot.actor == $0.actor && entry.dot >= $0 } ?? false
+        }
+        let hasPreferred = entries.contains { $0.isRegister && isPreferred($0) }
         var highest = Timestamp.zero
         var top: Int?
         for index in entries.indices where entries[index].isRegister {
             if earlier.contains(entries[index].dot) {
                 highest = max(highest, entries[index].rank)
-            } else if top.map({ entries[index].wins(over: entries[$0]) }) ?? true {
+            } else if !hasPreferred || isPreferred(entries[index]),
+                top.map({ entries[index].wins(over: entries[$0]) }) ?? true
+            {
                 top = index
             }
         }

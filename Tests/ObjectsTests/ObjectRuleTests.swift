@@ -296,6 +296,19 @@ private func set(_ text: String, _ deadline: DeadlineChange = .remove) -> Mutati
         #expect(key.text(2) == "again")
     }
 
+    @Test func `a value that nobody has seen is lifted in place of one that was replaced`() {
+        var key = Script()
+        key.write(0, set("replaced"), stamp: 30)
+        key.write(1, set("shown"), stamp: 20)
+        key.write(2, set("unseen"), stamp: 10)
+        let (shown, unseen) = (key[1].entries[0].dot, key[2].entries[0].dot)
+        key.lift(1, above: 0)
+        key.merge(2, from: 1)
+        var object = key[2]
+        let isLifted = object.lift(above: [shown], preferring: unseen)
+        #expect(isLifted && object.visible(nowMs: 0)?.bytes == Array("unseen".utf8))
+    }
+
     @Test func `a share that leaves its range folds into a register`() {
         var key = Script()
         key.write(0, .increment(.max))

@@ -82,5 +82,12 @@ enum RegressionSeeds {
         830_009_693,
         // A wiped founder took itself for the only voter after installing the first snapshot.
         830_009_560,
+        // Checkers were wrong about: an expiring value that a sloppy quorum had, and a value whose
+        // successor a restored replica has forgotten.
+        2_100_000_696, 2_100_002_435,
+        // Of three racing SETs, one lifted another's value, which had been shown and replaced.
+        2_100_004_019,
+        // A checker held a node to a deleted value's timestamp after the common clock went back.
+        2_100_005_690,
     ]
 }

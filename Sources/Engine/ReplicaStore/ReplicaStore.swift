@@ -471,7 +471,7 @@ struct ReplicaStore: Sendable {
     /// then need not be superseded.
     mutating func lift(above rest: inout Overwrite.Rest, leavesValue: Bool, handle: CacheHandle) {
         cache.look(handle) { entry in
-            if leavesValue, entry.object.lift(above: rest.registers) {
+            if leavesValue, entry.object.lift(above: rest.registers, preferring: rest.unseen) {
                 rest.registers = []
             } else {
                 rest.spareLosers(in: entry.object)

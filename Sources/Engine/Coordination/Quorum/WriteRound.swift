@@ -125,6 +125,7 @@ struct WriteRound: InFlight {
                 if holders < majority { isUncertain = true }
             }
         }
+        if !isUncertain { rest.unseen = overwrite.dot }
         return (rest, isUncertain, overwrite.leavesValue)
     }
 }
