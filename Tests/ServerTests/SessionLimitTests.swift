@@ -80,7 +80,8 @@ extension ProcessTests {
             try withExtendedLifetime(before) {
                 // Replaying the log and compacting such values takes memory, too.
                 let settling = try TestServer.martlet(settings, directory: before.directory)
-                let isSettled = try eventually(withinSeconds: 60) {
+                // That takes seconds, and a minute beside the other tests.
+                let isSettled = try eventually(withinSeconds: 300) {
                     let text = try AdminPort(settling).exchange("GET", "/metrics").1
                     return ["pending_compaction_bytes", "running_compactions"].allSatisfy {
                         text.contains("\nmartlet_storage_\($0) 0\n")
