@@ -8,20 +8,23 @@ public enum Denial: Sendable, Equatable {
     case key([UInt8], index: Int)
     /// A `BY` or `GET` pattern of `SORT`, which needs read access to all keys.
     case pattern([UInt8], index: Int, isWeight: Bool)
+    /// The first channel or channel pattern that is not allowed.
+    case channel([UInt8], index: Int)
 
     /// The `reason` of an entry of `ACL LOG`.
     public var reason: String {
         switch self {
         case .command: "command"
         case .key, .pattern: "key"
+        case .channel: "channel"
         }
     }
 
-    /// The name of the command, or the key.
+    /// The name of the command, the key or the channel.
     public var object: [UInt8] {
         switch self {
         case .command(let id): [UInt8](CommandTable.spec(id).name)
-        case .key(let key, _), .pattern(let key, _, _): key
+        case .key(let key, _), .pattern(let key, _, _), .channel(let key, _): key
         }
     }
 
@@ -35,6 +38,7 @@ public enum Denial: Sendable, Equatable {
             switch self {
             case .command: "run the '\(object.text)' command"
             case .key, .pattern: "access one of the keys used as arguments"
+            case .channel: "access one of the channels used as arguments"
             }
         return .error("NOPERM this user has no permissions to \(action)")
     }
@@ -45,6 +49,7 @@ public enum Denial: Sendable, Equatable {
             switch self {
             case .command: "execute the command or subcommand"
             case .key, .pattern: "touch the specified keys"
+            case .channel: "access one of the channels used as arguments"
             }
         return .error(
             "NOPERM ACLs rules changed between the moment the transaction was accumulated and the "
@@ -62,7 +67,7 @@ public enum Denial: Sendable, Equatable {
     var progress: Int {
         switch self {
         case .command: -1
-        case .key(_, let index), .pattern(_, let index, _): index
+        case .key(_, let index), .pattern(_, let index, _), .channel(_, let index): index
         }
     }
 }

@@ -9,6 +9,8 @@ public struct MonitorEvent: Sendable {
     /// `1700000000.000001 [0 127.0.0.1:50000] "set" "key" "value"`, in printable ASCII.
     public let line: String
     private let keys: [[UInt8]]
+    /// Of a published message.
+    private let channel: [UInt8]?
     private let userID: UInt64
 
     /// Nil for an administrative command, which Redis does not show either.
@@ -28,18 +30,25 @@ public struct MonitorEvent: Sendable {
         }
         self.line = line.text
         keys = use.keys(in: arguments).map { arguments.argument($0.index) }
+        let publishes = use.spec.id.publishes && arguments.argumentCount > use.start + 1
+        channel = publishes ? arguments.argument(use.start + 1) : nil
         userID = user.id
     }
 
     /// About the memory that it takes.
-    public var size: Int { keys.reduce(line.utf8.count + 64) { $0 + $1.count + 32 } }
+    public var size: Int {
+        keys.reduce(line.utf8.count + (channel?.count ?? 0) + 64) { $0 + $1.count + 32 }
+    }
 
     /// A reader who may not read all keys sees its own commands, and those on keys that it may
     /// read. Commands without keys are hidden from it, since their arguments may be key names.
+    /// Others' messages are shown only on channels that it may use.
     ///
     /// - Parameter filter: the reader's for `MONITOR`.
     public func isShown(to reader: User, filter: KeyFilter?) -> Bool {
-        guard let filter, reader.id != userID else { return true }
+        guard reader.id != userID else { return true }
+        if let channel { return reader.mayUse(channel: channel) }
+        guard let filter else { return true }
         return !keys.isEmpty && keys.allSatisfy(filter.shows)
     }
 

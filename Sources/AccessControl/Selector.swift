@@ -2,13 +2,13 @@ internal import MartletCommands
 internal import MartletRESP
 
 /// A set of permissions: commands, and the keys and channels that they may be used on. A command
-/// is allowed if one selector of its user allows both it and all its keys.
+/// is allowed if one selector of its user allows it, all its keys and all its channels.
 struct Selector: Sendable {
     private static let allChannels = [UInt8]("&*")
 
     private(set) var commands = CommandRules(allowsAll: false)
     private(set) var keys = KeyPatterns()
-    /// Each begins with `&`. No command of the table publishes or subscribes, so none is checked.
+    /// Each begins with `&`.
     private(set) var channels: [[UInt8]] = []
 
     /// `~* &* +@all`.
@@ -45,8 +45,23 @@ struct Selector: Sendable {
         }
     }
 
+    /// As in Redis, a pattern is allowed only by a rule that has the same text, or by `&*`.
+    func allows(channel name: [UInt8], isPattern: Bool) -> Bool {
+        channels == [Self.allChannels]
+            || channels.lazy.map { Array($0.dropFirst()) }.contains {
+                isPattern ? $0 == name : Glob($0).matches(name)
+            }
+    }
+
     func denial(of use: CommandUse, in arguments: some RequestArguments) -> Denial? {
         guard commands.allows(use, in: arguments) else { return .command(use.spec.id) }
+        if let spec = use.spec.channels {
+            for place in spec.checkedIndices(argumentCount: arguments.argumentCount - use.start) {
+                let name = arguments.argument(use.start + place)
+                guard !allows(channel: name, isPattern: spec.kind == .pattern) else { continue }
+                return .channel(name, index: use.start + place)
+            }
+        }
         guard !keys.allowsAll else { return nil }
         if use.spec.writesEveryKey, !keys.allowsEveryKey(.write) {
             return .key([UInt8]("*"), index: use.start)

@@ -43,7 +43,7 @@ public struct User: Sendable {
 
     // MARK: Permissions
 
-    /// Whether `denial(of:)` is nil for every request, so that it need not be called.
+    /// Whether `denial(of:)` is nil for every request that names no channel.
     public var isUnrestricted: Bool {
         selectors.contains { $0.commands.allowsAll && $0.keys.allowsAll }
     }
@@ -51,6 +51,11 @@ public struct User: Sendable {
     /// Whether the user may run a command, given suitable keys.
     public func mayRun(_ command: CommandID) -> Bool {
         selectors.contains { $0.commands.allows(command) }
+    }
+
+    /// Whether some selector allows the channel, or a subscription to the pattern.
+    public func mayUse(channel: [UInt8], isPattern: Bool = false) -> Bool {
+        selectors.contains { $0.allows(channel: channel, isPattern: isPattern) }
     }
 
     /// Checks a request. `DCALL` and `DGLOBAL` also need permission for the command that they run.

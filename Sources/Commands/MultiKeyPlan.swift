@@ -28,6 +28,9 @@ protocol MultiKeyCommand: Sendable {
     /// The database among the command's arguments; nil by default.
     var namedDatabase: Database? { get }
 
+    /// What a `BlockingCommand` waits for; nil for any other.
+    var wait: BlockingWait? { get }
+
     /// Tells the command its connection's database, before the first step. Most need not know.
     mutating func select(_ database: Database)
 }
@@ -39,6 +42,7 @@ extension MultiKeyCommand {
     var handlesErrors: Bool { false }
     var wrongTypeReply: Reply? { nil }
     var namedDatabase: Database? { nil }
+    var wait: BlockingWait? { nil }
     func select(_: Database) {}
 }
 
@@ -83,6 +87,29 @@ public struct MultiKeyPlan: Sendable {
 
     /// The database among the command's arguments.
     public var namedDatabase: Database? { command.namedDatabase }
+
+    /// What the command waits for if it finds nothing; nil if it does not block.
+    public var wait: BlockingWait? { command.wait }
+
+    /// A copy of a blocking plan that has not begun, which tries only `keys`.
+    ///
+    /// - Parameter isRetry: whether the client has waited.
+    public func attempt(on keys: [[UInt8]], isRetry: Bool) -> MultiKeyPlan {
+        var plan = self
+        plan.updateBlocking { $0.restrict(to: keys, isRetry: isRetry) }
+        return plan
+    }
+
+    /// Tells a blocking plan that its client has gone.
+    public mutating func abandon() { updateBlocking { $0.abandon() } }
+
+    private mutating func updateBlocking(_ change: (inout any BlockingCommand) -> Void) {
+        guard var blocking = command as? any BlockingCommand else {
+            fatalError("the command does not block")
+        }
+        change(&blocking)
+        command = blocking
+    }
 
     /// Call before the first step, unless the connection is in database 0.
     public mutating func select(_ database: Database) { command.select(database) }

@@ -73,6 +73,12 @@ public enum InjectedBug: CaseIterable, Sendable {
     case unlocksBeforeWriting
     /// A transaction releases a watched key's lock after checking its version.
     case releasesWatchedKeys
+    /// A key's home gives the newest waiter the turn.
+    case wakesNewestWaiter
+    /// A waiter that leaves with its turn wakes nobody else.
+    case leaverKeepsTurn
+    /// A waiter learns of its key's new home only at its next renewal.
+    case waitsAtFormerHome
     /// GET reads only the coordinator's copy.
     case getAsksNobody
     /// DEL and GETDEL read only the coordinator's copy.

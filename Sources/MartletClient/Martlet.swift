@@ -124,8 +124,8 @@ public struct Martlet: Sendable {
         carrier.setHello(Configuration.hello(user: user, password: password))
     }
 
-    /// Waits until all calls under way are answered, then closes all connections. Calls that come
-    /// later fail with `ClientError.Code.closed`.
+    /// Waits until all calls under way are answered, then closes all connections. Blocking
+    /// pops, and calls that come later, fail with `ClientError.Code.closed`.
     public func close() async { await carrier.close() }
 
     // MARK: Sending

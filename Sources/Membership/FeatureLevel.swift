@@ -11,7 +11,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let initial = FeatureLevel(rawValue: 1)
     /// Release 0.2.0: the topology has sections (see `TopologySection`).
     public static let topologySections = FeatureLevel(rawValue: 2)
-    /// Hashes, sets, sorted sets, lists and HyperLogLogs: their records and their commands.
+    /// Hashes, sets, sorted sets, lists and HyperLogLogs: their records and their commands. Also
+    /// the messages of blocking commands and pub/sub.
     public static let collections = FeatureLevel(rawValue: 3)
     /// Keys in other databases than 0.
     public static let databases = collections

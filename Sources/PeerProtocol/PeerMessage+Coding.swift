@@ -12,6 +12,7 @@ private enum Kind {
     static let execute: UInt8 = 4
     static let lock: UInt8 = 5
     static let unlock: UInt8 = 6
+    static let wait: UInt8 = 7
     static let hint: UInt8 = 8
     static let handoff: UInt8 = 9
     static let hintsWanted: UInt8 = 10
@@ -58,6 +59,9 @@ extension PeerMessage {
             bytes.append(Kind.unlock)
             bytes.appendVarint(id)
             key.encode(into: &bytes)
+        case .wait(let message):
+            bytes.append(Kind.wait)
+            message.encode(into: &bytes)
         case .forward(let id, let consistency, let arguments):
             bytes.append(Kind.forward)
             bytes.appendVarint(id)
@@ -170,7 +174,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wrote,
+            .wait, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -229,6 +233,7 @@ extension PeerMessage {
                 id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
                 patienceMs: patienceMs)
         case Kind.unlock: self = .unlock(id, try PeerKey(from: &reader))
+        case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
         case Kind.forward:
             let consistency = try PeerConsistency(from: &reader)
             let arguments = try reader.readArguments()

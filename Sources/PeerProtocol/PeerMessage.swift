@@ -34,6 +34,8 @@ public enum PeerMessage: Sendable, Equatable {
     case lock(id: UInt64, key: PeerKey, isExclusive: Bool, fingerprint: UInt64, patienceMs: UInt32)
     /// Release the lock that the request with this ID has asked for. It has no response.
     case unlock(UInt64, PeerKey)
+    /// About a blocked client, in either direction. From feature level 3 on.
+    indirect case wait(WaitMessage)
     /// Coordinate this command; answer `forwarded`.
     case forward(id: UInt64, consistency: PeerConsistency, arguments: [[UInt8]])
     /// Carry out this command, which asks about what the receiver holds; answer `executed`.
@@ -67,7 +69,7 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .hintsKept, .epochTold, .executed, .control:
+            .lock, .unlock, .wait, .hintsKept, .epochTold, .executed, .control:
             nil
         }
     }
@@ -82,7 +84,8 @@ public enum PeerMessage: Sendable, Equatable {
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
             .lock(let id, _, _, _, _):
             id == 0 ? nil : id
-        case .unlock, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside, .handedOver,
+        case .unlock, .wait, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
+            .handedOver,
             .hintsKept,
             .treeTold,
             .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
@@ -97,7 +100,8 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute,
+        case .unlock, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+            .execute,
             .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
@@ -124,7 +128,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute,
+        case .unlock, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+            .execute,
             .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,

@@ -31,6 +31,7 @@ extension NodeLoop {
         case .hintNotice(let notice): note(notice, at: index)
         // These clients send what they have to send.
         case .heldBack: break
+        case .waitNotice(let notice): cluster.observer?(.waitNotice(notice))
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -104,7 +105,7 @@ extension NodeLoop {
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack:
+            .heldBack, .waitNotice:
             break
         }
     }

@@ -98,6 +98,8 @@ struct Trace {
             keys[id] = key.bytes
             return "lock \(Text.show(key.bytes))" + (isExclusive ? ", exclusively" : "")
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
+        case .wait(let message):
+            return "\(message.step) \(Text.show(message.key.bytes)), waiter \(message.waiter)"
         case .hint(let id, let target, let key, let wantsDurability, let record):
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)

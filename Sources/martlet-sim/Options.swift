@@ -51,8 +51,8 @@ struct Options: Sendable, Equatable {
                             hundreds of commands at once), flushes (and scans), agreement (who
                             leads and votes, without data), restores (agreement, with disks
                             restored or copied); with --bug: look for it in these
-          --races           only race clients in a healthy cluster, and check that the
-                            histories are linearizable
+          --races           only race and block clients, and check that the histories are
+                            linearizable and that waiters are served
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken

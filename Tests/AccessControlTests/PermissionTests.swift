@@ -15,17 +15,20 @@ import Testing
     @Test func `every command is allowed and denied by its name and by each of its categories`()
         throws
     {
-        let (nothing, everything) = (try user("~*"), try user("~* +@all"))
+        let (nothing, everything) = (try user("~* &*"), try user("~* &* +@all"))
         let byCategory = try CommandCategory.names.map {
-            (name: "@" + $0, plus: try user("~* +@\($0)"), minus: try user("~* +@all -@\($0)"))
+            (
+                name: "@" + $0, plus: try user("~* &* +@\($0)"),
+                minus: try user("~* &* +@all -@\($0)")
+            )
         }
         for spec in CommandTable.flat {
             let request = ArgumentList(sample(spec, "k"))
             let denial: Denial? = spec.flags.contains(.noAuth) ? nil : .command(spec.id)
             #expect(nothing.denial(of: request) == denial)
             #expect(everything.denial(of: request) == nil)
-            #expect(try user("~* +\(spec.name)").denial(of: request) == nil)
-            #expect(try user("~* +@all -\(spec.name)").denial(of: request) == denial)
+            #expect(try user("~* &* +\(spec.name)").denial(of: request) == nil)
+            #expect(try user("~* &* +@all -\(spec.name)").denial(of: request) == denial)
             let named = byCategory.count { spec.categories.isNamed($0.name) }
             #expect(named > 0 && named == spec.categories.rawValue.nonzeroBitCount, "\(spec.name)")
             for (name, plus, minus) in byCategory {
@@ -70,15 +73,28 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        ("PUBLISH news.a other", true), ("PUBLISH other news.a", false),
+        ("SPUBLISH other m", false),
+        ("SUBSCRIBE news.a news.b", true), ("SUBSCRIBE news.a other", false),
+        ("SSUBSCRIBE other", false), ("PSUBSCRIBE news.*", true), ("PSUBSCRIBE news.a*", false),
+        ("PSUBSCRIBE *", false), ("UNSUBSCRIBE other", true),
+    ])
+    func `channels are matched, and patterns compared`(request: String, isAllowed: Bool) throws {
+        let denial = try user("+@all &news.*").denial(of: ArgumentList(words(request)))
+        #expect(denial?.reason == (isAllowed ? nil : "channel"))
+    }
+
     /// The table cannot say what such a command reveals. A new one needs a `KeyFilter`, a case in
-    /// `CommandUse.all` or a check of channels in `Selector`, and then a place in this list.
+    /// `CommandUse.all` or a `ChannelSpec`, and then a place in this list.
     @Test func `commands that reach data without naming keys are all known`() {
         let found = CommandTable.flat.filter {
-            $0.keys.isEmpty && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
+            $0.keys.isEmpty && $0.channels == nil
+                && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
         }
         let known = """
             dbsize dcall dglobal flushall flushdb function|flush keys pubsub|channels \
-            pubsub|numpat pubsub|numsub randomkey scan
+            pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey scan
             """
         #expect(found.map(\.name).sorted().joined(separator: " ") == known)
     }

@@ -124,9 +124,11 @@ import Testing
                 let id: CommandID = command.contains("INFO") ? .commandInfo : .commandDocs
                 let ours = CommandTable.reply(to: id, words(command))
                 let theirs = try redis.answer(words(command))
-                // The descriptions of the commands on collections are in our own words.
+                // The descriptions of the newer commands are in our own words.
+                let isOwn =
+                    spec.needsCollections || spec.group == .pubsub || name == "client|unblock"
                 let prose =
-                    spec.needsCollections ? ["summary", "complexity", "replaced_by", "notes"] : []
+                    isOwn ? ["summary", "complexity", "replaced_by", "notes"] : []
                 #expect(
                     Self.comparable(ours, prose) == Self.comparable(theirs, prose), "\(command)")
             }

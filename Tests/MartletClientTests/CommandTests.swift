@@ -101,7 +101,8 @@ import Testing
         for spec in CommandTable.all where spec.subcommands.isEmpty {
             let isOfConnection =
                 spec.categories.contains(.connection) || spec.group == .transactions
-                || spec.id == .monitor
+                || spec.id == .monitor || spec.id.changesSubscriptions
+                || spec.flags.contains(.blocking)
             let isHarmless = ["ping", "echo", "wait"].contains(spec.name)
             let recorder = Recorder([.ok])
             let client = Martlet(carrier: recorder)

@@ -51,6 +51,7 @@ enum PeerSamples {
         .epochWanted(id: 19),
         .lock(id: 27, key: key, isExclusive: true, fingerprint: .max, patienceMs: 1000),
         .unlock(27, key),
+        .wait(WaitMessage(.renew, waiter: .max, key: key, wantsSortedSet: true, sinceMs: 28)),
         .epochTold(id: 20, epoch: 300),
         .hintsKept(id: 18, hints: [KeptHint(target: NodeNumber(rawValue: 2), record: [9])]),
         .handedOver(

@@ -8,7 +8,8 @@ import Testing
         "ReplicaStore": ["ShardCore"],
         "Coordination": ["ShardCore", "ReplicaStore"],
         "Maintenance": ["ShardCore", "ReplicaStore"],
-        "DataPlane": ["ShardCore", "ReplicaStore", "Coordination", "Maintenance"],
+        "Blocking": ["ShardCore", "ReplicaStore"],
+        "DataPlane": ["ShardCore", "ReplicaStore", "Coordination", "Maintenance", "Blocking"],
     ]
 
     private struct Part {

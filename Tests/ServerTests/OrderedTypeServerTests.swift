@@ -11,7 +11,7 @@ extension ProcessTests {
         @Test(arguments: [1, 3])
         func `replies are those of Redis in both protocols`(nodeCount: Int) throws {
             guard let redis = try TestServer.redis() else { return }
-            let servers = try start(nodeCount)
+            let servers = try TestServer.cluster(of: nodeCount)
             for version: UInt64 in [2, 3] {
                 let ours = try servers.map { try $0.client() }
                 let theirs = try redis.client()
@@ -26,25 +26,6 @@ extension ProcessTests {
                 }
             }
             withExtendedLifetime((redis, servers)) {}
-        }
-
-        private func start(_ count: Int) throws -> [TestServer] {
-            let settings = ["--n", "2", "--partitions", "64", "--wal-sync", "1000"]
-            var servers = [try TestServer.martlet(settings)]
-            for _ in 1..<count {
-                servers.append(
-                    try TestServer.martlet(settings + ["--join", servers[0].peerAddress]))
-            }
-            for server in servers {
-                let client = try server.client()
-                try #require(
-                    try eventually {
-                        let nodes = try client.run("CLUSTER", "NODES").text ?? ""
-                        return nodes.split(separator: "\n").count == count
-                            && !nodes.contains("disconnected")
-                    })
-            }
-            return servers
         }
     }
 }

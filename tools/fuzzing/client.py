@@ -67,6 +67,7 @@ class Client:
                 data = self.damage(data)
             # Else it would be queued where a transaction was begun.
             data += encode([b"DISCARD"])
+            data += b"".join(encode([prefix + b"UNSUBSCRIBE"]) for prefix in (b"", b"P", b"S"))
             data += encode([b"CLIENT", b"REPLY", b"ON"]) + encode([b"ECHO", end])
             # What was sent last is there when the node has ended.
             (self.directory / f"sent.{self.index}.{session % 2}").write_bytes(data)

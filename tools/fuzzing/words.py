@@ -75,17 +75,21 @@ SHAPES = {
     "lrange": "kii", "ltrim": "kii", "lrem": "kiv", "geoadd": "kggk", "geodist": "kkk",
     "georadius": "kggdU", "georadiusbymember": "kkdU", "geosearch": "kPggXddU",
     "geosearchstore": "kkPggXddU",
+    "blpop": "kkW", "brpop": "kW", "bzpopmin": "kW", "bzpopmax": "kkW", "brpoplpush": "kkW",
+    "blmove": "kkLLW", "blmpop": "W2kkL", "bzmpop": "W1kZ",
 }
 
 # Others have to wait for as long as these say.
-ALWAYS_SHAPED = {"client|pause"}
+ALWAYS_SHAPED = {"client|pause", "blpop", "brpop", "bzpopmin", "bzpopmax", "brpoplpush", "blmove", "blmpop", "bzmpop"}
 
 # These end the node, or everybody's access to it, as they are meant to.
 LEFT_OUT = {"shutdown", "config|set", "config|rewrite", "debug", "failover", "replicaof", "slaveof"}
 # These make everybody wait by their nature: drawn once in so many.
 # So are answers of hundreds of kilobytes, and wrong passwords, which are answered late.
 RARE = {"monitor": 300, "flushall": 3000, "flushdb": 3000, "client|kill": 20, "quit": 20, "keys": 10, "auth": 300,
-        "client|pause": 100, "command|docs": 50, "command": 50, "command|info": 20}
+        "client|pause": 100, "command|docs": 50, "command": 50, "command|info": 20,
+        "subscribe": 30, "psubscribe": 30, "ssubscribe": 30}
+RARE |= {name: 10 for name in ALWAYS_SHAPED - RARE.keys()}
 
 
 class Table:
@@ -191,6 +195,9 @@ class Words:
             case "N": return random.choice(self.names)
             case "S": return random.choice((b"*", b"max*", b"value-max", b"[", b"save"))
             case "M": return random.choice((b"MATCH", b"COUNT", b"ALL", b"WRITE"))
+            case "W": return random.choice((b"0.001", b"0.001", b"-1", b"nan", b"1e300"))
+            case "L": return random.choice((b"LEFT", b"RIGHT"))
+            case "Z": return random.choice((b"MIN", b"MAX"))
             case "2": return b"2"
             case "g": return random.choice((b"0", b"13.4", b"-85.05112878", b"85", b"180"))
             case "U": return random.choice((b"m", b"km", b"ft", b"mi"))

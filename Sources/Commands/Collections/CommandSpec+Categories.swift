@@ -8,7 +8,7 @@ extension CommandSpec {
     ) {
         let categories: CommandCategories = [
             type.category, flags.contains(.write) ? .write : .read,
-            flags.contains(.fast) ? .fast : .slow,
+            flags.contains(.fast) ? .fast : .slow, flags.contains(.blocking) ? .blocking : [],
         ]
         self.init(
             name, arity: arity, group: type.group, since: since, flags: flags,

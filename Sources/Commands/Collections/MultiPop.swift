@@ -3,31 +3,60 @@ internal import MartletRESP
 
 /// `LMPOP` or `ZMPOP`: tries a pop on one key after the other, until one yields elements.
 struct MultiPop: MultiKeyCommand {
-    private var untried: ArraySlice<[UInt8]>
+    /// Where elements are taken.
+    enum End: String, Sendable {
+        case left = "LEFT"
+        case right = "RIGHT"
+        case min = "MIN"
+        case max = "MAX"
+
+        static let ofLists = [End.left, .right]
+        static let ofSortedSets = [End.min, .max]
+
+        var isOfSortedSet: Bool { Self.ofSortedSets.contains(self) }
+
+        fileprivate var command: String {
+            switch self {
+            case .left: "LPOP"
+            case .right: "RPOP"
+            case .min: "ZPOPMIN"
+            case .max: "ZPOPMAX"
+            }
+        }
+    }
+
+    var untried: ArraySlice<[UInt8]>
+    let end: End
     private var current: [UInt8] = []
     private let pop: Operation
 
-    /// Parses `numkeys key... end [COUNT count]`.
-    ///
-    /// - Parameter commands: for each name of an end, the command that pops there.
-    init(
-        _ arguments: any RequestArguments, commands: KeyValuePairs<Keyword, String>
-    ) throws(CommandFailure) {
+    init(keys: [[UInt8]], from end: End, count: Int) {
+        untried = keys[...]
+        self.end = end
+        pop = Operation(end.command, String(count))
+    }
+
+    /// Parses `numkeys key... end [COUNT count]`, which starts at the argument `start`.
+    init(_ arguments: any RequestArguments, countAt start: Int, ends: [End]) throws(CommandFailure)
+    {
         let total = arguments.argumentCount
-        let keyCount = try arguments.count(at: 1, atLeast: 1, "numkeys should be greater than 0")
-        guard keyCount < total - 2,
-            let command = commands.first(where: { $0.key == arguments.keyword(keyCount + 2) })
-        else { throw .syntax }
+        let keyCount = try arguments.count(
+            at: start, atLeast: 1, "numkeys should be greater than 0")
+        guard keyCount < total - start - 1 else { throw .syntax }
+        let place = start + 1 + keyCount
+        let name = arguments.keyword(place)
+        guard let end = ends.first(where: { Keyword(Array($0.rawValue.utf8)) == name }) else {
+            throw .syntax
+        }
         var count = 1
-        let option = keyCount + 3
+        let option = place + 1
         if option < total {
             guard arguments.keyword(option) == "count", option + 1 < total else { throw .syntax }
             count = try arguments.count(
                 at: option + 1, atLeast: 1, "count should be greater than 0")
             guard option + 2 == total else { throw .syntax }
         }
-        untried = (2..<keyCount + 2).map { arguments.argument($0) }[...]
-        pop = Operation(command.value, String(count))
+        self.init(keys: (start + 1..<place).map { arguments.argument($0) }, from: end, count: count)
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {

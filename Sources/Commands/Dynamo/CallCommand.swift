@@ -41,6 +41,7 @@ enum CallCommand {
             throw CommandFailure("ERR AFTER goes with DGET, and not with ONCE")
         }
         guard let token = options.token, let untilMs = options.untilMs else { return .plan(plan) }
+        guard plan.wait == nil else { throw CommandFailure("ERR ONCE takes no blocking command") }
         let call = try IdempotentCall(
             plan, arguments: inner, token: token, untilMs: untilMs, options.consistency)
         return .plan(MultiKeyPlan(call))

@@ -49,7 +49,7 @@ enum ListCommands {
             complexity: "O(1) per key tried and per element",
             summary: "Take elements from the first of several lists that has any",
             run: .plan { arguments throws(CommandFailure) in
-                try MultiPop(arguments, commands: ["left": "LPOP", "right": "RPOP"])
+                try MultiPop(arguments, countAt: 1, ends: MultiPop.End.ofLists)
             }),
     ]
 

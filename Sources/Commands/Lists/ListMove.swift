@@ -34,6 +34,12 @@ struct ListMove: MultiKeyCommand {
             deprecation: Deprecation(since: "6.2.0", replacement: "`LMOVE ... RIGHT LEFT`"),
             run: .keyOrPlan(rotate, plan)),
         CommandSpec(
+            "martlet.rotate", arity: 5, type: type, since: "0.2.0", flags: [.write, .denyoom],
+            keys: [KeySpec(at: 1, [.readWrite, .access, .delete, .insert])],
+            summary: "LMOVE within one list, as a step of a plan",
+            isInternal: true,
+            run: .key(rotate)),
+        CommandSpec(
             "martlet.take", arity: -3, type: type, since: "0.2.0", flags: [.write, .denyoom],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
             summary: "Pop a list element that may have to be put back",
@@ -63,10 +69,10 @@ struct ListMove: MultiKeyCommand {
     private let ends: (from: ListEnd, to: ListEnd)
     private var stage = Stage.new
 
-    private init(_ arguments: any RequestArguments) throws(CommandFailure) {
-        ends = try Self.ends(arguments)
-        source = arguments.argument(1)
-        destination = arguments.argument(2)
+    init(_ source: [UInt8], _ destination: [UInt8], ends: (from: ListEnd, to: ListEnd)) {
+        self.source = source
+        self.destination = destination
+        self.ends = ends
     }
 
     var handlesErrors: Bool { true }
@@ -179,7 +185,9 @@ struct ListMove: MultiKeyCommand {
     private static func plan(_ arguments: any RequestArguments) throws(CommandFailure) -> (
         any MultiKeyCommand
     )? {
-        arguments.argument(1) == arguments.argument(2) ? nil : try ListMove(arguments)
+        let (source, destination) = (arguments.argument(1), arguments.argument(2))
+        return source == destination
+            ? nil : ListMove(source, destination, ends: try ends(arguments))
     }
 
     private static func rotate(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {

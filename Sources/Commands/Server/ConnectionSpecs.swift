@@ -122,6 +122,12 @@ enum ConnectionSpecs {
                     complexity: "O(N) Where N is the number of paused clients",
                     summary: "Resume processing of clients that were paused"),
                 CommandSpec(
+                    "client|unblock", arity: -3, group: .connection, since: "5.0.0",
+                    flags: [.admin, .noscript, .loading, .stale],
+                    categories: [.admin, .slow, .dangerous, .connection],
+                    complexity: "O(1) per client of the node",
+                    summary: "End another client's blocking command"),
+                CommandSpec(
                     "client|trackinginfo", arity: 2, group: .connection,
                     since: "6.2.0",
                     flags: [.noscript, .loading, .stale],
@@ -185,6 +191,8 @@ private let clientHelp =
         Control the replies sent to the current connection.
     SETNAME <name>
         Assign the name <name> to the current connection.
+    UNBLOCK <id> [TIMEOUT|ERROR]
+        End the blocking command of a client of this node.
     NO-EVICT (ON|OFF)
         Protect current client connection from eviction.
     SETINFO <option> <value>
@@ -214,6 +222,7 @@ extension CommandID {
     public static let clientNoTouch = CommandID(named: "client|no-touch")
     public static let clientPause = CommandID(named: "client|pause")
     public static let clientUnpause = CommandID(named: "client|unpause")
+    public static let clientUnblock = CommandID(named: "client|unblock")
     public static let clientTrackingInfo = CommandID(named: "client|trackinginfo")
     public static let reset = CommandID(named: "reset")
     public static let quit = CommandID(named: "quit")

@@ -130,44 +130,6 @@ enum ToolSpecs {
                     summary: "Show helpful text about the different subcommands",
                     run: .help("FUNCTION", functionHelp)),
             ]),
-        CommandSpec(
-            "pubsub", arity: -2, group: .pubsub, since: "2.8.0",
-            flags: [],
-            categories: [.slow],
-            complexity: "Depends on subcommand.",
-            summary: "A container for Pub/Sub commands",
-            subcommands: [
-                CommandSpec(
-                    "pubsub|channels", arity: -2, group: .pubsub, since: "2.8.0",
-                    flags: [.pubsub, .loading, .stale],
-                    categories: [.pubsub, .slow],
-                    complexity: """
-                        O(N) where N is the number of active channels, and assuming constant time \
-                        pattern matching (relatively short channels and patterns)
-                        """,
-                    summary: "List active channels"),
-                CommandSpec(
-                    "pubsub|numsub", arity: -2, group: .pubsub, since: "2.8.0",
-                    flags: [.pubsub, .loading, .stale],
-                    categories: [.pubsub, .slow],
-                    complexity: """
-                        O(N) for the NUMSUB subcommand, where N is the number of requested channels
-                        """,
-                    summary: "Get the count of subscribers for channels"),
-                CommandSpec(
-                    "pubsub|numpat", arity: 2, group: .pubsub, since: "2.8.0",
-                    flags: [.pubsub, .loading, .stale],
-                    categories: [.pubsub, .slow],
-                    complexity: "O(1)",
-                    summary: "Get the count of unique patterns pattern subscriptions"),
-                CommandSpec(
-                    "pubsub|help", arity: 2, group: .pubsub, since: "6.2.0",
-                    flags: [.loading, .stale],
-                    categories: [.slow],
-                    complexity: "O(1)",
-                    summary: "Show helpful text about the different subcommands",
-                    run: .help("PUBSUB", pubsubHelp)),
-            ]),
     ]
 
     /// `SAMPLES` is accepted and ignored: the size is known without sampling.
@@ -213,17 +175,6 @@ private let functionHelp =
         Delete all the libraries.
     """
 
-private let pubsubHelp =
-    """
-    CHANNELS [<pattern>]
-        Return the currently active channels matching a <pattern> (default: '*').
-    NUMPAT
-        Return number of subscriptions to patterns.
-    NUMSUB [<channel> ...]
-        Return the number of subscribers for the specified channels, excluding
-        pattern subscriptions(default: no channels).
-    """
-
 extension CommandID {
     public static let memory = CommandID(named: "memory")
     public static let memoryStats = CommandID(named: "memory|stats")
@@ -235,8 +186,4 @@ extension CommandID {
     public static let lastSave = CommandID(named: "lastsave")
     public static let functionFlush = CommandID(named: "function|flush")
     public static let functionList = CommandID(named: "function|list")
-    public static let pubsub = CommandID(named: "pubsub")
-    public static let pubsubChannels = CommandID(named: "pubsub|channels")
-    public static let pubsubNumSub = CommandID(named: "pubsub|numsub")
-    public static let pubsubNumPat = CommandID(named: "pubsub|numpat")
 }

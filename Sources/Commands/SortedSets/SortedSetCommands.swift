@@ -62,7 +62,7 @@ enum SortedSetCommands {
             complexity: "O(1) per key tried, and O(log N) per member",
             summary: "Take members from the first of several sorted sets that has any",
             run: .plan { arguments throws(CommandFailure) in
-                try MultiPop(arguments, commands: ["min": "ZPOPMIN", "max": "ZPOPMAX"])
+                try MultiPop(arguments, countAt: 1, ends: MultiPop.End.ofSortedSets)
             }),
         CommandSpec(
             "zrandmember", arity: -2, type: type, since: "6.2.0", flags: [.readonly],

@@ -13,6 +13,7 @@ public struct CommandSpec: Sendable {
     public let flags: CommandFlags
     public let categories: CommandCategories
     public let keys: [KeySpec]
+    public let channels: ChannelSpec?
     /// Hints for clients and proxies, as Redis words them.
     public let tips: [String]
     public let complexity: String
@@ -29,7 +30,7 @@ public struct CommandSpec: Sendable {
     init(
         _ name: String, arity: Int, group: CommandGroup, since: String,
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
-        tips: [String] = [], complexity: String = "", summary: String,
+        channels: ChannelSpec? = nil, tips: [String] = [], complexity: String = "", summary: String,
         deprecation: Deprecation? = nil, subcommands: [CommandSpec] = [],
         isInternal: Bool = false, needsCollections: Bool = false,
         run implementation: CommandImplementation = .session
@@ -41,6 +42,7 @@ public struct CommandSpec: Sendable {
         self.flags = flags
         self.categories = categories
         self.keys = keys
+        self.channels = channels
         self.tips = tips
         self.complexity = complexity
         self.summary = summary
@@ -102,20 +104,21 @@ public struct CommandFlags: OptionSet, Sendable {
     public static let admin = CommandFlags(rawValue: 1 << 3)
     public static let pubsub = CommandFlags(rawValue: 1 << 4)
     public static let noscript = CommandFlags(rawValue: 1 << 5)
-    public static let loading = CommandFlags(rawValue: 1 << 6)
-    public static let stale = CommandFlags(rawValue: 1 << 7)
-    public static let fast = CommandFlags(rawValue: 1 << 8)
+    public static let blocking = CommandFlags(rawValue: 1 << 6)
+    public static let loading = CommandFlags(rawValue: 1 << 7)
+    public static let stale = CommandFlags(rawValue: 1 << 8)
+    public static let fast = CommandFlags(rawValue: 1 << 9)
     /// Allowed before `AUTH`.
-    public static let noAuth = CommandFlags(rawValue: 1 << 9)
-    public static let noMulti = CommandFlags(rawValue: 1 << 10)
+    public static let noAuth = CommandFlags(rawValue: 1 << 10)
+    public static let noMulti = CommandFlags(rawValue: 1 << 11)
     /// The positions of the keys depend on other arguments.
-    public static let movableKeys = CommandFlags(rawValue: 1 << 11)
-    public static let allowBusy = CommandFlags(rawValue: 1 << 12)
-    public static let skipSlowlog = CommandFlags(rawValue: 1 << 13)
+    public static let movableKeys = CommandFlags(rawValue: 1 << 12)
+    public static let allowBusy = CommandFlags(rawValue: 1 << 13)
+    public static let skipSlowlog = CommandFlags(rawValue: 1 << 14)
 
     static let names = [
-        "write", "readonly", "denyoom", "admin", "pubsub", "noscript", "loading", "stale", "fast",
-        "no_auth", "no_multi", "movablekeys", "allow_busy", "skip_slowlog",
+        "write", "readonly", "denyoom", "admin", "pubsub", "noscript", "blocking", "loading",
+        "stale", "fast", "no_auth", "no_multi", "movablekeys", "allow_busy", "skip_slowlog",
     ]
 }
 
@@ -168,8 +171,10 @@ public struct KeyAccess: OptionSet, Sendable {
     public static let delete = KeyAccess(rawValue: 1 << 7)
     /// What is done depends on the other arguments.
     public static let variable = KeyAccess(rawValue: 1 << 8)
+    /// A shard channel, which clients route like a key.
+    static let notKey = KeyAccess(rawValue: 1 << 9)
 
     static let names = [
-        "RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "variable_flags",
+        "RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "variable_flags", "not_key",
     ]
 }

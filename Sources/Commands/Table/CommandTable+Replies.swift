@@ -21,8 +21,9 @@ extension CommandTable {
     }
 
     private static func info(_ spec: CommandSpec) -> Reply {
-        let first = spec.keys.first(where: \.isFixed)
-        let last = spec.keys.last(where: \.isFixed)
+        let keys = spec.channels?.routing ?? spec.keys
+        let first = keys.first(where: \.isFixed)
+        let last = keys.last(where: \.isFixed)
         return .array([
             .bulk(spec.name),
             .integer(Int64(spec.arity)),
@@ -33,7 +34,7 @@ extension CommandTable {
             .integer(Int64(first?.step ?? 0)),
             .set(statuses(spec.categories.rawValue, CommandCategories.names)),
             .set(spec.tips.map { .bulk($0) }),
-            .set(spec.keys.map(keySpec)),
+            .set(keys.map(keySpec)),
             .set(spec.subcommands.map(info)),
         ])
     }

@@ -160,7 +160,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff,
+            .handoff, .wait,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }

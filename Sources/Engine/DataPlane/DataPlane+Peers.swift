@@ -18,6 +18,8 @@ extension DataPlane {
         switch message {
         case .write, .check, .lock, .unlock, .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
+        case .wait(let message):
+            blocking.receive(message, from: node, link: link, &store, &context)
         case .handoff, .tree, .hintsWanted:
             maintenance.serve(
                 message, from: node, link: link, header, coordination, &store, &context)

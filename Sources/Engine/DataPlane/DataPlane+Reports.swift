@@ -55,6 +55,9 @@ extension DataPlane {
 
     mutating func deliverReports() {
         while let report = store.reports.take(&context) { deliver(report) }
+        while let key = store.changedKeys.take(&context) {
+            blocking.noteChange(of: key, &store, &context)
+        }
         while let report = store.hints.reports.take(&context) {
             switch report {
             case .finished(let token, let outcome):

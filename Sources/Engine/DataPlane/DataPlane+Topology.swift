@@ -22,6 +22,7 @@ extension DataPlane {
         }
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
+        blocking.noteRoutingChange()
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if !change.isEmpty {
             interrupt(change)

@@ -4,10 +4,10 @@ internal import MartletPlacement
 internal import MartletRESP
 public import MartletRecords
 
-/// One shard: owns the store and the two parts above it, and dispatches events to them.
+/// One shard: owns the store and the parts above it, and dispatches events to them.
 ///
-/// The store and the `ShardContext` are passed down with each call. `Coordination` and
-/// `Maintenance` do not know each other: they post notices to an `Outbox`.
+/// The store and the `ShardContext` are passed down with each call. The parts do not know each
+/// other: they post notices to an `Outbox`.
 ///
 /// Ordering contract: effects run in order, and none before its `Hold` is reached. After each pass
 /// the server calls `closeBatch`, commits one RocksDB batch, and reports `written`, then `durable`.
@@ -25,6 +25,7 @@ public struct DataPlane: Sendable {
     var store: ReplicaStore
     var coordination: Coordination
     var maintenance = Maintenance()
+    var blocking = Blocking()
     var early = EarlyMessages()
 
     public init(settings: ShardSettings, topology: Topology) {
@@ -42,6 +43,7 @@ public struct DataPlane: Sendable {
         defer { swap(&context.effects, &effects) }
         switch consume event {
         case .requested(let request): coordination.admit(request, &store, &context)
+        case .waitRequested(let request): blocking.apply(request, &store, &context)
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
@@ -59,6 +61,7 @@ public struct DataPlane: Sendable {
             coordination.noteClock(of: node, remoteNs: remoteNs, atNs: atNs)
         case .linkOpened(let node):
             context.routing.setReachable(node, true)
+            blocking.noteRoutingChange()
             coordination.noteLinkOpened(to: node, &context)
             maintenance.noteReachable(node, &store, &context)
         case .compareNow(let choice): maintenance.compareNow(choice, now)
@@ -68,6 +71,7 @@ public struct DataPlane: Sendable {
             context.routing.setReachable(node, false)
             maintenance.noteLinkClosed(to: node)
             coordination.noteLinkClosed(to: node)
+            blocking.noteLinkClosed(to: node)
             noteLost(on: node)
         case .peerJudged(let node, let liveness): judge(node, liveness)
         case .topologyAdopted(let topology): adopt(topology)
@@ -76,7 +80,9 @@ public struct DataPlane: Sendable {
             store.dots.moveHorizon(
                 pastEpochMs: upToMs, hasForgotten: true, now, into: &context.effects)
         case .leaving: coordination.noteLeaving()
-        case .peerDraining(let node): context.routing.setReachable(node, false)
+        case .peerDraining(let node):
+            context.routing.setReachable(node, false)
+            blocking.noteRoutingChange()
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow): context.isSpaceLow = isLow
@@ -118,6 +124,7 @@ public struct DataPlane: Sendable {
         }
         store.evictExcess(&context)
         coordination.tickRequests(&store, &context)
+        blocking.tick(&store, &context)
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)
@@ -144,6 +151,7 @@ public struct DataPlane: Sendable {
 
     private mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
         context.routing.judge(node, liveness)
+        blocking.noteRoutingChange()
         // A stalled process closes no connection.
         if liveness == .dead { noteLost(on: node) }
         if liveness == .alive { maintenance.noteReachable(node, &store, &context) }

@@ -9,6 +9,7 @@ public import MartletRecords
 /// What happens to a shard: see `DataPlane`.
 public enum ShardEvent: Sendable {
     case requested(Request)
+    indirect case waitRequested(WaitRequest)
     /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     case read(ReadToken, ReadOutcome)

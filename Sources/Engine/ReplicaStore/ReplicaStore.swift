@@ -24,6 +24,9 @@ struct ReplicaStore: Sendable {
     var staleEntries = StaleEntries()
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
+    /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
+    var reportedKeys: Set<ObjectKey> = []
+    var changedKeys = Outbox<ObjectKey>()
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
@@ -218,7 +221,14 @@ struct ReplicaStore: Sendable {
                 context.now)
         }
         context.effects.append(.write(.put(.objects, key: name, value: record)))
+        if !reportedKeys.isEmpty { reportChange(handle: handle, &context) }
         return record
+    }
+
+    @inline(never)
+    private mutating func reportChange(handle: CacheHandle, _ context: inout ShardContext) {
+        let key = cache.look(handle) { $0.key }
+        if reportedKeys.contains(key) { changedKeys.post(key, &context) }
     }
 
     @inline(__always)

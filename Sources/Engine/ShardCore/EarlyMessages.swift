@@ -49,7 +49,7 @@ struct EarlyMessages: Sendable {
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
-            .handedOver,
+            .handedOver, .wait,
             .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             return false
         }
@@ -92,7 +92,7 @@ extension PeerMessage {
         case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
-            .execute, .wrote,
+            .wait, .execute, .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

@@ -99,7 +99,7 @@ extension ShardEffect {
         case .reply(_, _, let hold), .send(_, _, _, let hold), .answer(_, _, let hold),
             .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold):
             hold
-        case .write, .heldBack, .requestSync, .hintNotice, .describe, .horizonMoved,
+        case .write, .heldBack, .waitNotice, .requestSync, .hintNotice, .describe, .horizonMoved,
             .peerTimedOut:
             .none
         }

@@ -20,6 +20,8 @@ public enum ShardEffect: Sendable {
     case reply(UInt64, Reply, after: Hold)
     /// The command is postponed: read nothing more from its client until it is answered.
     case heldBack(UInt64)
+    /// For the session of a blocked client.
+    indirect case waitNotice(WaitNotice)
     /// On the connection that this shard opened to the node.
     ///
     /// - Parameter by: nil when it is not about a key.

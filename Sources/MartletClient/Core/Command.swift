@@ -21,6 +21,8 @@ struct Command: Sendable {
     var lease: Lease?
     /// An error that the caller handles, so that it is not retried.
     var finalCode: ClientError.Code?
+    /// Nothing is sent: it is answered by the messages that its lease's connection has received.
+    private(set) var receives = false
     private let firstWord: [UInt8]
 
     /// - Parameter options: of a `DCALL` around it; none for the command by itself.
@@ -50,6 +52,12 @@ struct Command: Sendable {
         self.node = node
         self.isRead = isRead
         (self.slot, pipelined, firstWord) = (slot, count, Array(name.utf8))
+    }
+
+    init(receivingOn lease: Lease) {
+        (bytes, slot, isRead, firstWord, receives) = ([], nil, true, [], true)
+        self.lease = lease
+        self.lease?.role = .later
     }
 
     /// Its first word, in capitals.

@@ -9,7 +9,8 @@ enum CommandShape {
         "dglobal", "discard", "echo", "exec", "flushall", "flushdb", "function", "hello", "info",
         "keys", "lastsave", "latency", "module", "multi", "ping", "pubsub", "quit", "randomkey",
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
-        "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest",
+        "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
+        "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
     ]
 
     /// The first key of the command; nil if it has none.
@@ -21,6 +22,7 @@ enum CommandShape {
         case "bitop", "object", "pfdebug", "lmpop", "sintercard", "zdiff", "zinter", "zintercard",
             "zmpop", "zunion":
             return words.count > 2 ? words[2] : nil
+        case "blmpop", "bzmpop": return words.count > 3 ? words[3] : nil
         case "memory": return words.count > 2 && Keyword(words[1]) == "usage" ? words[2] : nil
         default: return keyless.contains(keyword) ? nil : words[1]
         }
@@ -40,6 +42,7 @@ enum CommandShape {
         switch keyword {
         case "del", "exists", "mget", "pfcount", "touch", "unlink": return words.count > 2
         case "mset", "msetnx": return words.count > 3
+        case _ where blocking.contains(keyword): return true
         // `GEORADIUSBYMEMBER` is too long for a keyword.
         default: return multiKey.contains(keyword) || Keyword(Array(name.prefix(9))) == "georadius"
         }
@@ -78,9 +81,19 @@ enum CommandShape {
         "subscribe", "sunsubscribe", "unsubscribe", "unwatch", "watch",
     ]
 
+    private static let blocking: Set<Keyword> = [
+        "blmove", "blmpop", "blpop", "brpop", "brpoplpush", "bzmpop", "bzpopmax", "bzpopmin",
+    ]
+
     static func checkShareable(_ words: [[UInt8]]) throws(ClientError) {
         guard let name = words.first, !name.isEmpty else {
             throw ClientError(.misuse, "there is no command", .notDone)
+        }
+        guard !blocking.contains(Keyword(name)) else {
+            let shown = String(decoding: name, as: UTF8.self)
+            throw ClientError(
+                .misuse, "\(shown) would block a connection that others use: call its function",
+                .notDone)
         }
         let isReplyMode =
             Keyword(name) == "client" && words.count > 1 && Keyword(words[1]) == "reply"

@@ -32,4 +32,7 @@ struct Lease: Sendable {
     var role: Role
     /// Arguments of `CONSISTENCY` for the connection, since `MULTI` does not allow `DCALL`.
     var consistency: [[UInt8]] = []
+    /// For a blocking command or a subscription: silence says nothing about the node, and the
+    /// connection does not count against the limit on exclusive ones.
+    var isLongLived = false
 }

@@ -56,12 +56,24 @@ struct Link: Sendable {
     /// Nodes say after a second that they cannot answer, see `request-timeout-ms`.
     private static let patienceMinNs: UInt64 = 5_000_000_000
 
+    /// Of published messages that the program has not taken.
+    private static let messagesSizeMax = 32 << 20
+    private static let messageKinds = ["message", "pmessage", "smessage"].map {
+        MartletRESP.Reply.bulk($0)
+    }
+    /// Pushes that stand for a reply.
+    private static let confirmations = ["subscribe", "psubscribe", "ssubscribe"].map {
+        MartletRESP.Reply.bulk($0)
+    }
+
     private static let drainMessage = "the node is shutting down"
 
     let endpoint: Endpoint
     let lane: Lane
     /// Who uses an exclusive connection; nil while it is free.
     var lease: Lease.ID?
+    /// See `Lease.isLongLived`.
+    var isLongLived = false
     /// See `Lease.consistency`.
     var consistency: [[UInt8]] = []
     /// The node executes nothing more on this connection: it is shutting down, or has rejected a
@@ -81,6 +93,9 @@ struct Link: Sendable {
     private(set) var partSize = 0
     /// The replies so far of the pipeline whose turn it is.
     private var gathered: [MartletRESP.Reply] = []
+    /// Published messages, until `takeMessages`.
+    private var messages: [MartletRESP.Reply] = []
+    private var messagesSize = 0
     private var heardNs: UInt64 = 0
     private var latency = Latency()
     private var zone: String?
@@ -114,7 +129,7 @@ struct Link: Sendable {
     var idleSinceNs: UInt64? { isReady && isIdle ? heardNs : nil }
 
     func isSilent(forNs: UInt64 = silenceNs, nowNs: UInt64) -> Bool {
-        guard let next = expectations.first else { return false }
+        guard !isLongLived, let next = expectations.first else { return false }
         return nowNs > max(next.sentNs, heardNs) + forNs
     }
 
@@ -169,9 +184,10 @@ struct Link: Sendable {
             case .reply(.push(let words)) where words.first == .bulk("draining"):
                 noteDrain(into: &replies)
                 throw ClientError(.disconnected, Self.drainMessage, .notDone)
-            case .reply(.push(let words)):
+            case .reply(.push(let words)) where !Self.confirmations.contains(words.first ?? .null):
                 partSize = 0
                 if words.first == .bulk("ring") { replies.append((.ringChange, .null)) }
+                if Self.messageKinds.contains(words.first ?? .null) { try keep(.push(words)) }
             case .reply(.error(let text)) where isReady && text.hasPrefix("ERR Protocol error:"):
                 reject(text, into: &replies)
                 throw ClientError(.disconnected, "the node has rejected a request", .unknown)
@@ -197,6 +213,19 @@ struct Link: Sendable {
                 replies.append((next.recipient, reply))
             }
         }
+    }
+
+    private mutating func keep(_ message: MartletRESP.Reply) throws(ClientError) {
+        guard messagesSize <= Self.messagesSizeMax else {
+            throw ClientError(.disconnected, "too many messages are unread", .unknown)
+        }
+        messages.append(message)
+        messagesSize += message.memorySize
+    }
+
+    mutating func takeMessages() -> [MartletRESP.Reply] {
+        messagesSize = 0
+        return exchange(&messages, with: [])
     }
 
     /// The node has answered all that it has executed. A pipeline may end in the middle.
@@ -246,6 +275,7 @@ struct Link: Sendable {
         partSize = 0
         hasStoppedReading = false
         gathered = []
+        (messages, messagesSize) = ([], 0)
         parser = ReplyParser()
         latency = Latency()
         state = .resting(untilNs: restingUntilNs)

@@ -1,3 +1,5 @@
+internal import MartletEssentials
+
 // Exclusive connections. They are dialled on demand, reused by later leases, closed when idle, and
 // never redialled: the state that a lease relies on ends with its connection.
 
@@ -20,30 +22,47 @@ extension Pool {
         }
         let free = existing.filter { links[$0].lease == nil }
         if let index = free.first(where: { links[$0].consistency == lease.consistency }) {
-            links[index].lease = lease.id
+            (links[index].lease, links[index].isLongLived) = (lease.id, lease.isLongLived)
             return true
         }
-        if existing.count >= settings.exclusiveConnectionsPerNode {
+        if !lease.isLongLived,
+            existing.count(where: { !links[$0].isLongLived })
+                >= settings.exclusiveConnectionsPerNode
+        {
             guard let index = free.first else { return false }
             remove(at: index, &scope)
         }
         var link = Link(to: node, in: .exclusive, nowNs: scope.nowNs)
         (link.lease, link.consistency) = (lease.id, lease.consistency)
+        link.isLongLived = lease.isLongLived
         links.append(link)
         dial(links.count - 1, &scope)
         return true
     }
 
-    /// Ends a lease. A connection that still owes answers is closed, and returned as lost.
+    /// Ends a lease. A connection that still owes answers or has subscriptions is closed, and
+    /// returned as lost.
     mutating func release(_ lease: Lease.ID, unwatching: Bool, _ scope: inout Scope) -> Loss? {
         guard let index = place(of: lease) else { return nil }
         links[index].lease = nil
-        guard links[index].isReady, links[index].isIdle else {
+        let isSubscribed = exchange(&links[index].isLongLived, with: false) && unwatching
+        guard links[index].isReady, links[index].isIdle, !isSubscribed else {
             defer { links.remove(at: index) }
             return lose(index, ClientError(.disconnected, "the watch has ended", .unknown), &scope)
         }
         if unwatching { ask(["UNWATCH"], .check, over: index, &scope) }
         return nil
+    }
+
+    /// Gives up long-lived connections to nodes that can no longer be dialled. A machine that has
+    /// failed does not close them.
+    mutating func loseLinksToFailedNodes(_ scope: inout Scope) -> [Loss] {
+        let failed = links.lazy.filter { $0.lane == .main && $0.failures > 1 }.map(\.endpoint)
+        guard !failed.isEmpty else { return [] }
+        let error = ClientError(.disconnected, "the node cannot be reached", .unknown)
+        return links.indices.filter {
+            links[$0].isLongLived && links[$0].isReady && failed.contains(links[$0].endpoint)
+        }.map { lose($0, error, &scope) }
     }
 
     /// Forgets exclusive connections that were lost, and closes those that nobody has needed.

@@ -203,7 +203,10 @@ struct Pool: Sendable {
                 losses.append(lose(index, error, &scope))
             }
         }
-        if !losses.isEmpty { dropUnusedLeaseLinks(&scope) }
+        if !losses.isEmpty {
+            losses += loseLinksToFailedNodes(&scope)
+            dropUnusedLeaseLinks(&scope)
+        }
         refresh(&scope)
         return losses
     }

@@ -31,7 +31,8 @@ struct Switchboard: Sendable {
         case lost(ConnectionID, String)
         /// `wakeNs` has come.
         case woken
-        /// No more calls will come: the client stops once those under way are answered.
+        /// No more calls will come: the client stops once those in flight are answered. Blocking
+        /// commands and subscriptions end at once.
         case closed
     }
 
@@ -137,7 +138,12 @@ struct Switchboard: Sendable {
             let loss = pool.lost(connection, reason, &scope)
             if let loss { noteLoss(loss) }
         case .woken: break
-        case .closed: isClosed = true
+        case .closed:
+            isClosed = true
+            for (id, call) in calls.sorted(by: { $0.key.rawValue < $1.key.rawValue })
+            where call.command.lease?.isLongLived == true {
+                answer(id, .failure(error(.closed, "the client is closed", call)))
+            }
         }
         ring()
         for loss in pool.settle(&scope) { noteLoss(loss) }
@@ -239,11 +245,25 @@ struct Switchboard: Sendable {
             guard let call = calls[id], call.state == .leasing, let lease = call.command.lease
             else { continue }
             guard let place = pool.place(of: lease.id) else {
-                let message = "the connection of the watch was lost, or the watch has ended"
+                let message =
+                    lease.isLongLived
+                    ? "the connection of the subscription was lost, or too much was unread"
+                    : "the connection of the watch was lost, or the watch has ended"
                 answer(id, .failure(error(.disconnected, message, call)))
                 continue
             }
-            if pool.links[place].isReady { send(id, call, over: place) } else { leasing.append(id) }
+            if call.command.receives {
+                let messages = pool.links[place].takeMessages()
+                if messages.isEmpty {
+                    leasing.append(id)
+                } else {
+                    answer(id, .success(.array(messages)))
+                }
+            } else if pool.links[place].isReady {
+                send(id, call, over: place)
+            } else {
+                leasing.append(id)
+            }
         }
     }
 

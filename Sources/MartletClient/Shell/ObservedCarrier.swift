@@ -10,6 +10,7 @@ private struct ObservedCarrier<Observer: ClientObserver>: Carrier {
     func carry(
         _ command: Command, within timeout: Duration
     ) async throws(ClientError) -> MartletRESP.Reply {
+        guard !command.receives else { return try await carrier.carry(command, within: timeout) }
         let (name, start) = (command.name, ContinuousClock.now)
         let call = observer.callBegan(name)
         do {

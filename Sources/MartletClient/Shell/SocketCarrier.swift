@@ -68,9 +68,12 @@ extension Lease {
 }
 
 extension Duration {
-    /// Between 1 ms and a year, in nanoseconds.
+    /// A year.
+    static let longestCall = Duration.seconds(31_536_000)
+
+    /// Between 1 ms and `longestCall`, in nanoseconds.
     var clampedNs: UInt64 {
-        let bounded = min(max(self, .milliseconds(1)), .seconds(31_536_000))
+        let bounded = min(max(self, .milliseconds(1)), .longestCall)
         let (seconds, attoseconds) = bounded.components
         return UInt64(seconds) * 1_000_000_000 + UInt64(attoseconds / 1_000_000_000)
     }

@@ -65,9 +65,16 @@ extension Shard: KeyHost {
     func ask(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
     ) {
+        if !call(node, words, timeoutMs: timeoutMs, done: done) { done(nil) }
+    }
+
+    /// Returns false, without calling `done`, if the request cannot be sent.
+    func call(
+        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
+    ) -> Bool {
         peerCalls.start(
-            words, on: node, loop, timeoutMs: timeoutMs, send: { peers.send($0, to: node) },
-            done: done)
+            words, on: node, deadlineNs: loop.now.monotonicNs + timeoutMs * 1_000_000,
+            send: { peers.send($0, to: node) }, done: done)
     }
 
     func run(

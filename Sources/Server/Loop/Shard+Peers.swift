@@ -41,6 +41,7 @@ extension Shard: PeerHost {
         case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key):
             position = Position(rawValue: key.position)
+        case .wait(let message): position = Position(rawValue: message.key.position)
         case .tree(_, let question): position = Position(rawValue: question.position)
         case .handoff(_, let entries):
             guard let first = entries.first else { return }
@@ -50,11 +51,10 @@ extension Shard: PeerHost {
             position = Position(of: key)
             loop.readClocks()
         case .execute(let id, let arguments):
-            return keyReader.answer(arguments) { [weak self] reply in
-                var bytes: [UInt8] = []
-                ReplyEncoder(version: .three).encode(reply, into: &bytes)
-                self?.peers.answer(link, .executed(id: id, reply: bytes))
+            if let request = ChannelRequest(words: arguments) {
+                return answer(id, clients.serve(request), on: link)
             }
+            return keyReader.answer(arguments) { [weak self] in self?.answer(id, $0, on: link) }
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .executed, .refused, .control:
@@ -71,6 +71,12 @@ extension Shard: PeerHost {
                 unlessWaiting: Self.mailboxPeersMax)
             if waiting == 0 { turnAway(request, link) }
         }
+    }
+
+    private func answer(_ id: UInt64, _ reply: Reply, on link: LinkID) {
+        var bytes: [UInt8] = []
+        ReplyEncoder(version: .three).encode(reply, into: &bytes)
+        peers.answer(link, .executed(id: id, reply: bytes))
     }
 
     func receiveAnswer(

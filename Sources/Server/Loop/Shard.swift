@@ -196,6 +196,8 @@ final class Shard {
             switch message {
             case .request(let request): apply(.requested(request))
             case .reply(let number, let reply): complete(number, reply)
+            case .wait(let request): apply(.waitRequested(request))
+            case .waitNotice(let notice): notify(notice)
             case .heldBack(let number): clients.sessions.holdBack(number)
             case .peer(let message, let node, let link, let header, let arrivedNs):
                 if case .forward = message { loop.readClocks() }
@@ -285,6 +287,7 @@ final class Shard {
         case .write(let change): batch.append(change)
         case .reply, .send, .answer, .read, .scan, .bulk: deliver(effect)
         case .heldBack(let number): holdBack(number)
+        case .waitNotice(let notice): notify(notice)
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
@@ -318,7 +321,7 @@ final class Shard {
             scan(from: start, to: end, limits, token)
         case .bulk(let work, _): submit(work)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack:
+            .heldBack, .waitNotice:
             break
         }
     }
@@ -529,6 +532,7 @@ final class Shard {
 
     private func ticked() {
         peers.ticked()
+        peerCalls.ticked(nowNs: loop.now.monotonicNs)
         tickDataPlane()
         noteGaps()
         giveUpHeldReplies()

@@ -12,6 +12,9 @@ enum ShardMessage: Sendable {
     case request(Request)
     /// The answer to a command of a session that lives on this loop.
     case reply(UInt64, Reply)
+    /// The same for a blocked client. They are never refused: each client has few in flight.
+    indirect case wait(WaitRequest)
+    indirect case waitNotice(WaitNotice)
     /// The session is to take no more commands until that one is answered.
     case heldBack(UInt64)
     /// A peer's message for a key of this shard, which came on another loop's connection at that

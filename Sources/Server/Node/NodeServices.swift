@@ -32,6 +32,7 @@ final class NodeServices: Sendable {
     let logins = LoginGuard()
     let access: NodeAccess
     let slowlog = Slowlog()
+    let channels = ChannelHub()
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses

@@ -1,38 +1,41 @@
 internal import MartletEssentials
 internal import MartletPeerProtocol
-internal import MartletPlatform
 internal import MartletRESP
 
 /// Commands that this shard's clients had another member carry out, and that are not answered yet.
 ///
-/// For what a node must be asked and not a key's replicas: SCAN and its like. Confined to its
-/// shard.
+/// For what a node must be asked and not a key's replicas, such as SCAN and PUBLISH. Confined to
+/// its shard.
 final class PeerCalls {
     private struct Call {
         let node: NodeNumber
+        let deadlineNs: UInt64
         let done: (Reply?) -> Void
     }
 
-    /// Calls under way at once. Each stands for a command of a client of ours.
-    private static let callsMax = 4096
+    /// Calls in flight at once. Each stands for a command of a client of ours.
+    private static let callsMax = 1 << 17
 
     private var calls: [UInt64: Call] = [:]
     private var lastID: UInt64 = 0
+    /// No call times out earlier.
+    private var firstDeadlineNs = UInt64.max
 
     /// Has `node` carry out a command. `done` gets the reply, or nil when there will be none.
     ///
     /// - Parameter send: sends the message; false where it cannot.
+    /// - Returns: false if nothing was sent; then `done` is not called.
     func start(
-        _ arguments: [[UInt8]], on node: NodeNumber, _ loop: EventLoop, timeoutMs: UInt64,
+        _ arguments: [[UInt8]], on node: NodeNumber, deadlineNs: UInt64,
         send: (PeerMessage) -> Bool, done: @escaping (Reply?) -> Void
-    ) {
+    ) -> Bool {
         lastID += 1
-        let id = lastID
-        guard calls.count < Self.callsMax,
-            send(.execute(id: id, arguments: arguments))
-        else { return done(nil) }
-        calls[id] = Call(node: node, done: done)
-        loop.after(ms: timeoutMs) { [weak self] in self?.end(id, nil) }
+        guard calls.count < Self.callsMax, send(.execute(id: lastID, arguments: arguments)) else {
+            return false
+        }
+        calls[lastID] = Call(node: node, deadlineNs: deadlineNs, done: done)
+        firstDeadlineNs = min(firstDeadlineNs, deadlineNs)
+        return true
     }
 
     func answered(_ id: UInt64, _ bytes: [UInt8], by node: NodeNumber) {
@@ -43,8 +46,16 @@ final class PeerCalls {
     }
 
     /// The connection to `node` broke.
-    func fail(_ node: NodeNumber) {
-        for id in calls.filter({ $0.value.node == node }).keys.sorted() { end(id, nil) }
+    func fail(_ node: NodeNumber) { failAll { $0.node == node } }
+
+    func ticked(nowNs: UInt64) {
+        guard firstDeadlineNs <= nowNs else { return }
+        failAll { $0.deadlineNs <= nowNs }
+        firstDeadlineNs = calls.values.lazy.map(\.deadlineNs).min() ?? .max
+    }
+
+    private func failAll(where isFailed: (Call) -> Bool) {
+        for id in calls.filter({ isFailed($0.value) }).keys.sorted() { end(id, nil) }
     }
 
     private func end(_ id: UInt64, _ reply: Reply?) { calls.removeValue(forKey: id)?.done(reply) }

@@ -494,7 +494,7 @@ extension PeerMessage {
         case .write(let id, _, _, _, _, _): id != 0
         case .check: true
         case .lock, .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
-            .forward, .execute,
+            .forward, .execute, .wait,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:
             false

@@ -1,4 +1,5 @@
 internal import MartletBuild
+internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -44,8 +45,9 @@ extension InfoReport {
             ("maxclients", "\(services.descriptors.clientsMax)"),
             ("client_recent_max_input_buffer", "\(total.inputBytesMax)"),
             ("client_recent_max_output_buffer", "\(total.outputBytesMax)"),
-            ("blocked_clients", "0"),
+            ("blocked_clients", "\(total.blockedClients)"),
             ("tracking_clients", "0"),
+            ("pubsub_clients", "\(total.subscribers)"),
         ]
     }
 
@@ -114,8 +116,9 @@ extension InfoReport {
             ("keyspace_misses", "\(recent.engine.keysMissed)"),
             ("evicted_keys", "0"),
             ("evicted_clients", "\(clients.evictedCount)"),
-            ("pubsub_channels", "0"),
-            ("pubsub_patterns", "0"),
+            ("pubsub_channels", "\(services.channels.names(of: .channel).count)"),
+            ("pubsub_patterns", "\(services.channels.names(of: .pattern).count)"),
+            ("pubsubshard_channels", "\(services.channels.names(of: .shardChannel).count)"),
             ("total_error_replies", "\(recent.errorCount)"),
         ]
     }

@@ -97,6 +97,12 @@ struct NodeMetrics {
         let clients = services.clients
         return [
             .gauge("martlet_clients", "Connected clients.", Double(clients.count)),
+            .gauge(
+                "martlet_blocked_clients", "Clients that wait in a blocking command.",
+                Double(total.blockedClients)),
+            .gauge(
+                "martlet_subscribed_clients", "Clients with pub/sub subscriptions.",
+                Double(total.subscribers)),
             .total(
                 "martlet_client_connections_total", "Client connections accepted.",
                 clients.receivedCount),

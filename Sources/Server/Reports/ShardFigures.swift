@@ -23,6 +23,8 @@ struct ShardFigures: Sendable {
     /// Bytes of the largest half-received commands and of the longest queue of replies.
     var inputBytesMax = 0
     var outputBytesMax = 0
+    var blockedClients = 0
+    var subscribers = 0
     var keys = KeyCount.none
     /// Members that this loop is connected to.
     var peersConnected = 0
@@ -49,6 +51,8 @@ struct ShardFigures: Sendable {
         for session in shard.clients.sessions.all {
             inputBytesMax = max(inputBytesMax, session.info.inputBytes)
             outputBytesMax = max(outputBytesMax, session.info.outputBytes)
+            if session.blocked?.hasWaited == true { blockedClients += 1 }
+            if !session.subscriptions.isEmpty { subscribers += 1 }
         }
         keys = shard.keyCount
         consensus = shard.control?.consensus
@@ -78,6 +82,8 @@ struct ShardFigures: Sendable {
         cacheBytes += other.cacheBytes
         inputBytesMax = max(inputBytesMax, other.inputBytesMax)
         outputBytesMax = max(outputBytesMax, other.outputBytesMax)
+        blockedClients += other.blockedClients
+        subscribers += other.subscribers
         keys.add(other.keys)
         peersConnected = max(peersConnected, other.peersConnected)
     }

@@ -40,6 +40,9 @@ final class ClientDesk {
     /// Whether any loop of the node has one.
     var isMonitored = false
 
+    /// This loop's subscribers, by the index of their session.
+    var subscribers: [Subscription: [Int: ClientSession]] = [:]
+
     private(set) var latencies = CommandLatencies()
     let statistics = ClientStatistics()
     var sessions = SessionTable()
@@ -98,6 +101,10 @@ final class ClientDesk {
     /// Brings a reply to the session that waits for it.
     func complete(_ request: RequestNumber, _ reply: Reply) {
         sessions.session(of: request)?.complete(request.sequence, reply)
+    }
+
+    func notify(_ notice: WaitNotice) {
+        sessions.session(of: RequestNumber(rawValue: notice.waiter))?.blocked?.receive(notice)
     }
 
     /// Takes note of a command that was answered so long after it came.

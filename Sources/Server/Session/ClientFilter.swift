@@ -6,13 +6,15 @@ internal import MartletRESP
 
 /// Which clients CLIENT LIST shows and CLIENT KILL closes: all that meet every condition.
 struct ClientFilter: Sendable {
+    /// No client here is a replica or another master.
+    private enum ClientType { case normal, subscriber, replication }
+
     private var ids: [Int64] = []
     private var address: String?
     private var localAddress: String?
     private var userID: UInt64?
     private var ageSecondsMin: UInt64?
-    /// Nobody here is a replica, another master, or a subscriber.
-    private var wantsNormal = true
+    private var type: ClientType?
     /// This client is passed over.
     private var skipped: Int64?
 
@@ -21,7 +23,7 @@ struct ClientFilter: Sendable {
         guard arguments.count > 2 else { return }
         let option = Keyword(arguments[2])
         if option == "type", arguments.count == 4 {
-            wantsNormal = try Self.isNormal(arguments[3])
+            type = try Self.parseType(arguments[3])
         } else if option == "id", arguments.count > 3 {
             for text in arguments.dropFirst(3) {
                 guard let id = Int64(decimal: text), id > 0 else {
@@ -64,7 +66,7 @@ struct ClientFilter: Sendable {
             ids = [id]
         case "addr": address = text
         case "laddr": localAddress = text
-        case "type": wantsNormal = try Self.isNormal(value)
+        case "type": type = try Self.parseType(value)
         case "user":
             guard let user = users[value] else {
                 throw CommandFailure("ERR No such user '\(text)'")
@@ -85,10 +87,11 @@ struct ClientFilter: Sendable {
         }
     }
 
-    private static func isNormal(_ type: [UInt8]) throws(CommandFailure) -> Bool {
+    private static func parseType(_ type: [UInt8]) throws(CommandFailure) -> ClientType {
         switch Keyword(type) {
-        case "normal": return true
-        case "master", "replica", "slave", "pubsub": return false
+        case "normal": return .normal
+        case "pubsub": return .subscriber
+        case "master", "replica", "slave": return .replication
         default:
             let text = String(decoding: type, as: UTF8.self)
             throw CommandFailure("ERR Unknown client type '\(text)'")
@@ -98,7 +101,8 @@ struct ClientFilter: Sendable {
     func matches(_ session: ClientSession) -> Bool {
         let info = session.info
         let ageSeconds = (session.desk.loop.now.monotonicNs - info.connectedNs) / 1_000_000_000
-        return wantsNormal && info.id != skipped
+        let own: ClientType = session.subscriptions.isEmpty ? .normal : .subscriber
+        return (type ?? own) == own && info.id != skipped
             && (ids.isEmpty || ids.contains(info.id))
             && (userID ?? session.user.id) == session.user.id
             && (address ?? info.address) == info.address

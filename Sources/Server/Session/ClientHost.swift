@@ -20,6 +20,10 @@ protocol ClientHost: AnyObject {
 
     /// Brings a command to the shard of its key. The reply comes through `SessionTable.session`.
     func submit(_ request: consuming Request)
+    /// The same for a blocked client. Notices come through `ClientDesk.notify`.
+    func submit(_ request: WaitRequest)
+    /// Has every other reachable member carry out a request, within `request-timeout-ms`.
+    func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void)
     /// Whether a client may be read from: not while writes pile up for a disk that lags. Those that
     /// may not go on when it has caught up.
     func letsClientGoOn() -> Bool
@@ -33,6 +37,14 @@ protocol ClientHost: AnyObject {
     /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome,
     /// or the reason for the failure; it runs on any loop.
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void)
+}
+
+struct MemberReplies {
+    var replies: [Reply] = []
+    /// Whether every reachable member has responded.
+    var isComplete = true
+    /// Whether the request was not even sent to one of them, because too much waits already.
+    var isOverloaded = false
 }
 
 /// What a client asks about the whole node, with the command's words.
@@ -55,6 +67,7 @@ protocol ClientServices: AnyObject, Sendable {
     var logins: LoginGuard { get }
     var access: NodeAccess { get }
     var slowlog: Slowlog { get }
+    var channels: ChannelHub { get }
     var tls: NodeTLS { get }
     var addresses: PeerAddresses { get }
     /// For work that blocks.

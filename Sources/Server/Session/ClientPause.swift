@@ -24,7 +24,7 @@ final class ClientPause {
     /// - Parameter hasWrites: whether an `EXEC` would write.
     func holds(_ command: CommandID, hasWrites: Bool) -> Bool {
         guard isOn, command != .clientUnpause else { return false }
-        return kind == .all || command == .exec && hasWrites
+        return kind == .all || command == .exec && hasWrites || command.publishes
             || CommandTable.spec(command).flags.contains(.write)
     }
 

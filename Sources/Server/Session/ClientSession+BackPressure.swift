@@ -11,6 +11,8 @@ enum ReadSuspension {
     case pipelineFull
     /// All commands in flight must be answered first.
     case barrier
+    /// The same while a blocking command waits. The stream is still read, to notice a disconnect.
+    case blocked
     /// A command waits for the end of `CLIENT PAUSE`.
     case clientPause
     /// Other clients are served first.
@@ -26,12 +28,18 @@ extension ClientSession {
     /// time, or a few medium-sized ones.
     private static let pendingBytesMax = 4 << 20
 
+    /// Bytes of later commands that are read while one blocks.
+    private static let blockedInputMax = 16 << 20
+
     /// Nil if the next command may start. Derived, not stored, so it cannot go stale.
     @inline(__always)
     var readSuspension: ReadSuspension? {
         if isWindowFull { return .unreadReplies }
         if !pending.isEmpty {
-            if pending.hasBarrier || state.isAwaitingReplies { return .barrier }
+            if pending.hasBarrier || state.isAwaitingReplies {
+                return blocked?.hasWaited == true && input.parser.unreadSize < Self.blockedInputMax
+                    ? .blocked : .barrier
+            }
             let count = pending.count
             guard count < Self.pendingMax, pending.bytes < Self.pendingBytesMax,
                 output.hasRoom(besideReplies: count)
@@ -44,7 +52,7 @@ extension ClientSession {
     }
 
     func suspendReading(for reason: ReadSuspension) {
-        stream.pauseReading()
+        if reason != .blocked { stream.pauseReading() }
         if !state.isDeferred { input.parser.releaseCommand() }
         if reason == .unreadReplies { awaitReader() }
     }

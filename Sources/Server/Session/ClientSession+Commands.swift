@@ -9,7 +9,10 @@ internal import MartletRESP
 extension ClientSession {
     /// Takes a command that the session itself carries out.
     func begin(_ id: CommandID, _ arguments: [[UInt8]]) {
-        guard SessionCommands.runsAlone(id) else { return run(id, arguments) }
+        // A message may announce earlier writes, so it waits for them, but not for other messages.
+        let isPipelined =
+            id.publishes && (pending.isEmpty || pending.lastCommand?.publishes == true)
+        guard SessionCommands.runsAlone(id), !isPipelined else { return run(id, arguments) }
         guard pending.isEmpty else { return transition(.commandHeld(id, arguments: arguments)) }
         runAlone(id, arguments)
     }
@@ -85,7 +88,9 @@ extension ClientSession {
         audit(id, arguments)
         // Each may cost as much as a small command. Some are given another command, or have a bound
         // of their own.
-        let hasBound = ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id)
+        let hasBound =
+            ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id)
+            && CommandTable.spec(id).channels == nil
         guard !hasBound || arguments.count <= Self.argumentsMax else {
             return answer(
                 .error("ERR this command takes at most \(Self.argumentsMax - 1) arguments"))

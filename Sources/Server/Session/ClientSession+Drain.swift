@@ -38,7 +38,7 @@ extension ClientSession {
 
     /// Cluster clients fetch the slot map after this code, and MartletClient of release fe9185f
     /// retries elsewhere because of the words "can be reached".
-    private static let drainRefusal = Reply.error(
+    fileprivate static let drainRefusal = Reply.error(
         "CLUSTERDOWN", .notDone, "this node is shutting down: use another one that can be reached")
 
     /// What sets up a connection, or tells a client where else to go.
@@ -111,10 +111,12 @@ extension ClientDesk {
 
     static let drainTickMs: UInt32 = 10
 
-    /// Commands that wait for the end of `CLIENT PAUSE` have not begun, and are refused too.
+    /// Commands that wait for the end of `CLIENT PAUSE` or for an element have done nothing, and
+    /// are refused too.
     func beginDrain() {
         isDraining = true
         pause.end()
+        for session in sessions.all { session.blocked?.stop(with: ClientSession.drainRefusal) }
     }
 
     func drainTicked() -> DrainRemainder {

@@ -12,6 +12,8 @@ extension ClientSession {
 
     /// Answers the commands in flight, and then closes.
     func closeWhenAnswered(_ reason: SessionState.CloseReason = .normal) {
+        // A client that waits cannot be told from one that has gone, and must take no element.
+        guard blocked == nil else { return close() }
         transition(.closeRequested(reason))
         if pending.isEmpty { finish() }
     }
@@ -23,6 +25,7 @@ extension ClientSession {
     func close() {
         transition(.closeRequested(.normal))
         stream.close()
+        blocked?.abandon()
     }
 
     /// Closes at once, and frees the client's memory without waiting for the stream to end.
@@ -55,6 +58,8 @@ extension ClientSession {
 
     private func releaseResources() {
         input.parser = RequestParser()
+        blocked?.abandon()
+        unsubscribeAll()
         for progress in pending.plans where progress.plan.writesBlindly {
             desk.longCommands.add(self, progress)
         }
@@ -79,7 +84,8 @@ extension ClientSession {
         activity.secondPassed(on: stream)
         let quietSeconds = activity.quietSeconds
         if configuration.idleTimeoutSeconds > 0,
-            quietSeconds >= configuration.idleTimeoutSeconds, pending.isEmpty, mode == .normal
+            quietSeconds >= configuration.idleTimeoutSeconds, pending.isEmpty, mode == .normal,
+            subscriptions.isEmpty
         {
             desk.node.log.info("closed an idle client", ["client": .text(info.address)])
             return close()

@@ -1,12 +1,13 @@
 internal import MartletAccessControl
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 
 extension ClientSession {
-    /// This client as CLIENT LIST and CLIENT INFO show it. Channels and tracking, which Martlet has
-    /// not, are shown as in a Redis that does not use them.
+    /// This client as CLIENT LIST and CLIENT INFO show it. Tracking, which Martlet does not have,
+    /// is shown as in a Redis that does not use it.
     var listLine: String {
         let ageSeconds = (desk.loop.now.monotonicNs - info.connectedNs) / 1_000_000_000
         let who =
@@ -15,7 +16,9 @@ extension ClientSession {
         let state = " age=\(ageSeconds) idle=\(idleSeconds) flags=\(flags)"
         let queued = transaction.queued?.commands.count ?? -1
         let words =
-            " db=\(options.database) sub=0 psub=0 ssub=0"
+            " db=\(options.database) sub=\(subscriptions.count(of: .channel))"
+            + " psub=\(subscriptions.count(of: .pattern))"
+            + " ssub=\(subscriptions.count(of: .shardChannel))"
             + " multi=\(queued) watch=\(transaction.watches.count)"
         let input =
             " qbuf=\(info.inputBytes) qbuf-free=0 argv-mem=\(pending.bytes)"
@@ -33,7 +36,9 @@ extension ClientSession {
     private var flags: String {
         var flags = ""
         if mode != .normal { flags += "O" }
+        if !subscriptions.isEmpty { flags += "P" }
         if transaction.queued != nil { flags += "x" }
+        if blocked?.hasWaited == true { flags += "b" }
         if !state.isOpen { flags += "c" }
         if info.isExemptFromEviction { flags += "e" }
         if info.leavesUseUnchanged { flags += "T" }

@@ -64,7 +64,9 @@ extension ClientSession {
     func updateMemoryUsage() {
         let clients = desk.node.clients
         let inFlight = pending.bytes / Self.memoryGranularity * Self.memoryGranularity
-        let inputBytes = input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
+        let inputBytes =
+            input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
+            + subscriptions.bytes
         clients.note(info, inputBytes: inputBytes, outputBytes: unreadBytes)
         if clients.bufferedBytes > desk.configuration.clientMemoryBytesMax {
             desk.relieveClients()

@@ -38,9 +38,11 @@ extension ClientSession {
     }
 
     /// Reserves the place of a reply that `complete` brings later.
-    func deferReply() -> UInt32 {
+    ///
+    /// - Parameter bytes: what the command holds until then.
+    func deferReply(bytes: Int = 0) -> UInt32 {
         pending.append(
-            .waiting, input.arguments.isEmpty ? .none : .list(input.arguments),
+            .waiting, input.arguments.isEmpty ? .none : .list(input.arguments), bytes: bytes,
             startedNs: desk.loop.now.monotonicNs)
     }
 

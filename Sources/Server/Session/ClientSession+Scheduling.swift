@@ -86,7 +86,7 @@ extension ClientSession {
         send()
         if state.isOpen, stream.isReadingPaused {
             switch readSuspension {
-            case nil: resumeReading()
+            case nil, .blocked: resumeReading()
             case .unreadReplies: awaitReader()
             case .pipelineFull, .barrier, .clientPause, .yielded, .storageBacklog: break
             }

@@ -41,6 +41,9 @@ final class ClientSession {
     var schedule = SessionSchedule()
     var activity: SessionActivity
     var drain = SessionDrain()
+    var subscriptions = SessionSubscriptions()
+    /// The last of the pending commands, if that may wait for an element.
+    var blocked: BlockedCommand?
     /// Plans that are being finished although the client has gone.
     var orphanedPlans: [PendingReplies.PlanProgress] = []
 
@@ -231,6 +234,13 @@ final class ClientSession {
             let command = pending.append(
                 .plan(progress), .list(input.parser.shownWords()), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)
+            // In a transaction it tries its keys once.
+            if let wait = plan.wait, transaction.execution == nil {
+                let waiting = BlockedCommand(wait, progress, sequence: command, of: self)
+                blocked = waiting
+                holdBack()
+                return waiting.begin()
+            }
             let runsAlone = plan.runsAlone
             advance(progress, command, [])
             if runsAlone || progress.hasUnbegun { holdBack() }
@@ -262,6 +272,7 @@ final class ClientSession {
     ) {
         switch progress.plan.advance(replies: replies) {
         case .finished(let reply):
+            if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
             complete(command, reply)
         case .later: desk.longCommands.rest(self, progress, command)
         case .requests(let requests):

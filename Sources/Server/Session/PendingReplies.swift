@@ -154,6 +154,17 @@ struct PendingReplies {
         return size
     }
 
+    /// Counts a plan's time from now, and forgets the replies of its earlier stages.
+    mutating func restart(_ sequence: UInt32, nowNs: UInt64) {
+        guard let index = index(of: sequence), case .plan(let progress) = commands[index].progress
+        else { return invariant(false, "a plan that has ended was restarted") }
+        commands[index].startedNs = nowNs
+        bytes -= exchange(&progress.bytes, with: 0)
+    }
+
+    /// The command that was appended last, unless it is answered.
+    var lastCommand: CommandID? { isEmpty ? nil : commands.last?.id }
+
     /// The commands on several keys that are under way.
     var plans: [PlanProgress] {
         commands[head...].compactMap { command in

@@ -7,8 +7,8 @@ internal import MartletRESP
 ///       any of these → closing → aborted → closed       (closing and aborted may be skipped)
 ///
 /// A session holds at most one command that has not started, as the payload of a waiting state, and
-/// drops it when it begins to close. A new reason for a command to wait, such as a blocking pop, is
-/// a new waiting state. Payloads are boxed so that the state, which every command tests, is a word.
+/// drops it when it begins to close. A blocking pop has started: see `ClientSession.blocked`.
+/// Payloads are boxed so that the state, which every command tests, is a word.
 enum SessionState {
     /// The next command comes from the parser.
     case ready
@@ -90,8 +90,8 @@ enum SessionState {
 /// Which commands a connection accepts, and what is pushed to it unasked.
 ///
 /// A mode lasts across commands, whatever `SessionState` they pass through. Every mode but `normal`
-/// sends commands through `ClientSession.screen` and is exempt from the idle timeout. A
-/// subscription to channels is the same kind of state.
+/// sends commands through `ClientSession.screen` and is exempt from the idle timeout, as a session
+/// with subscriptions is.
 enum SessionMode {
     case normal
     /// `MONITOR` waits until every loop publishes its commands.

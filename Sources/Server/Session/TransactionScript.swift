@@ -13,12 +13,14 @@ struct TransactionScript {
     private(set) var steps: [Step] = []
     /// Whether all keys, watched ones too, are in one slot, and nothing else is to be done.
     private(set) var isOneSlot = false
-    /// Otherwise, if all watched keys are in one slot: the commands on that slot that run before all
-    /// steps, together with the check of those keys and under their locks.
+    /// Otherwise, if all watched keys are in one slot: the commands on that slot that run before
+    /// all steps, together with the check of those keys and under their locks.
     private(set) var guarded: [Int] = []
 
     /// They neither depend on nor change any key, so other commands may pass them.
-    private static let independent: [CommandID] = [.ping, .echo, .time, .unwatch]
+    private static let independent: [CommandID] = [
+        .ping, .echo, .time, .unwatch, .publish, .shardPublish,
+    ]
 
     /// - Parameter watched: the slots of the watched keys; nil for a key of another database.
     init(_ commands: [QueuedTransaction.Command], watched: [UInt16?]) {

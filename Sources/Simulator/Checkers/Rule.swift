@@ -51,6 +51,7 @@ enum Rule: String, CaseIterable, Sendable {
     case hintsDelivered = "hints delivered"
     case linearizable
     case locksInTime = "locks in time"
+    case waitersServed = "waiters served"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.
     case wellFormedProtocol = "the protocol"

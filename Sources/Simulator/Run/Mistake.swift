@@ -104,7 +104,8 @@ enum Mistake: Sendable {
         guard let bug = ofShards else { return [] }
         return switch bug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
-            .unlocksBeforeWriting, .releasesWatchedKeys:
+            .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
+            .waitsAtFormerHome:
             .races
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]

@@ -53,6 +53,7 @@ extension PlantedBug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.linearizable]
+        case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

@@ -259,6 +259,9 @@ public struct PlantedBug: Sendable {
         case .overwritesLockedKeys: ("a SET ignores the locks on its key", 100)
         case .unlocksBeforeWriting: ("a lock's release overtakes its write", 100)
         case .releasesWatchedKeys: ("a write comes between WATCH's check and the commands", 300)
+        case .wakesNewestWaiter: ("the newest blocked client gets the element", 100)
+        case .leaverKeepsTurn: ("a served client does not pass its turn on", 100)
+        case .waitsAtFormerHome: ("a blocked client stays with its key's former home", 300)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

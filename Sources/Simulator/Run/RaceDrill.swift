@@ -54,7 +54,8 @@ final class RaceDrill {
         let tag = Int.random(in: 0..<1000, using: &random)
         keys = Self.keyNames.map { Array($0.replacing("%", with: "\(tag)").utf8) }
         let groups = Self.groups.filter { _ in random.oneIn(2) }
-        menu = groups.isEmpty ? Self.groups[0] : groups.flatMap(\.self)
+        // Plain SETs race without locks only while nobody takes any.
+        menu = groups.isEmpty || random.oneIn(5) ? ["SET #", "GET"] : groups.flatMap(\.self)
         clients = Array(repeating: .idle, count: Int.random(in: 3...8, using: &random))
         let wishes = Reshaping.Wish.allCases.filter { $0 != .lose } + [.join, .leave]
         reshaping = random.oneIn(4) ? nil : Reshaping(scene, wishes: wishes, &random)
@@ -75,7 +76,7 @@ final class RaceDrill {
         ["WATCH", "WATCH", "GET", "SET #"],
     ]
 
-    private static func drawOptions(seed: UInt64, _ random: inout SeededRandom) -> ClusterOptions {
+    static func drawOptions(seed: UInt64, _ random: inout SeededRandom) -> ClusterOptions {
         func draw<Value>(_ values: Value...) -> Value {
             values[Int.random(in: values.indices, using: &random)]
         }

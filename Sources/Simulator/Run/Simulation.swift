@@ -37,6 +37,7 @@ final class Simulation {
     private(set) var requests = Tally()
     private var drilled = Tally()
     private var racesJudged = 0
+    private var waitsJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
     /// A client that has waited so long gives up; what it asked for may happen all the same.
@@ -181,17 +182,23 @@ final class Simulation {
         drilled.add(drill.made)
     }
 
-    /// It has a cluster of its own, whose trace replaces the run's if it finds something.
     private func drillRaces() {
-        guard let drill = try? RaceDrill(seed: plan.options.seed) else {
-            return scene.fail(.wellFormedProtocol, "the cluster for races cannot be made")
+        let seed = plan.options.seed
+        guard let races = try? RaceDrill(seed: seed), let waits = try? WaitDrill(seed: seed) else {
+            return scene.fail(.wellFormedProtocol, "the clusters for races cannot be made")
         }
-        drill.scene.cluster.trace.topics = cluster.trace.topics
-        drill.scene.cluster.trace.eventsMax = cluster.trace.eventsMax
-        drill.run()
-        racesJudged = drill.judgedCount
-        for finding in drill.scene.findings { scene.add(finding) }
-        if !drill.scene.findings.isEmpty { cluster.trace = drill.scene.cluster.trace }
+        runApart(in: races.scene, races.run)
+        if !isBroken { runApart(in: waits.scene, waits.run) }
+        (racesJudged, waitsJudged) = (races.judgedCount, waits.judgedCount)
+    }
+
+    /// Runs a drill on its own cluster, whose trace replaces the run's if it finds something.
+    private func runApart(in other: Scene, _ drill: () -> Void) {
+        other.cluster.trace.topics = cluster.trace.topics
+        other.cluster.trace.eventsMax = cluster.trace.eventsMax
+        drill()
+        for finding in other.findings { scene.add(finding) }
+        if !other.findings.isEmpty { cluster.trace = other.cluster.trace }
     }
 
     /// Counts what took effect, not what was requested: a change counts once a node has adopted it.
@@ -554,6 +561,7 @@ final class Simulation {
         }
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
         exercise.checks.add(Rule.linearizable.rawValue, racesJudged)
+        exercise.checks.add(Rule.waitersServed.rawValue, waitsJudged)
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {

@@ -128,7 +128,7 @@ true(a.time()[0] > 1_600_000_000, "time")
 true(a.command_count() > 60, "command_count")
 true("get" in a.command(), "command")
 raises(redis.ResponseError, "unknown command", lambda: a.execute_command("NO.SUCH", "1"))
-raises(redis.ResponseError, "unknown command", lambda: a.blpop("list", 1))
+equal(a.blpop("list", 0.01), None)
 raises(redis.ResponseError, "wrong number of arguments", lambda: a.execute_command("GET"))
 raises(redis.ResponseError, "flush", lambda: a.flushall())
 

@@ -25,7 +25,7 @@ function checkPlain(array $ports): void
     equal($b->del('m:1', 'm:2', 'absent'), 2, 'del');
     equal($a->info('server')['Server']['redis_mode'], 'standalone', 'info');
     raises(fn () => $a->incr('key'), 'not an integer');
-    raises(fn () => $a->blpop(['list'], 1), 'unknown command');
+    equal($a->blpop(['list'], 0.01), null, 'blpop');
 
     $replies = $a->pipeline(function ($pipeline) {
         foreach (range(1, 200) as $_) {

@@ -37,7 +37,7 @@ def check_plain(ports)
   equal(b.del('m:1', 'm:2', 'absent'), 2, 'del')
   equal(a.info['redis_mode'], 'standalone', 'info')
   raises('not an integer') { a.incr('key') }
-  raises('unknown command') { a.blpop('list', timeout: 1) }
+  equal(a.blpop('list', timeout: 0.01), nil, 'blpop')
   bytes = (0..255).to_a.pack('C*')
   equal(a.set('bytes', bytes), 'OK', 'set of bytes')
   equal(b.get('bytes').b, bytes, 'get of bytes')

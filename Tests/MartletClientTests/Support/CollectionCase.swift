@@ -15,7 +15,7 @@ struct CollectionCase: Sendable, CustomTestStringConvertible {
     let result: String
     let call: Call
 
-    static let all = [hashes, sets, lists, sortedSets, others].flatMap { $0 }
+    static let all = [hashes, sets, lists, sortedSets, others, blocking].flatMap { $0 }
 
     var testDescription: String { command }
     var arguments: [[UInt8]] { command.split(separator: " ").map { Array($0.utf8) } }
@@ -317,4 +317,28 @@ private func show(_ value: Any) -> String {
     if value is Key || [nil, .enum].contains(mirror.displayStyle) { return "\(value)" }
     let items = mirror.displayStyle == .dictionary ? children.sorted() : children
     return "[" + items.joined(separator: " ") + "]"
+}
+
+extension CollectionCase {
+    private static let blocking: [Self] = [
+        write("BLPOP n l 0.050", "*2 $1 l $1 a", "[l a]") {
+            try await $0.blpop(["n", "l"], timeout: .milliseconds(50))
+        },
+        write("BRPOP n 0.001", "_", "nil") { try await $0.brpop(["n"], timeout: .zero) },
+        write("BLMPOP 2.000 1 l LEFT COUNT 2", "*2 $1 l *1 $1 a", "[l [a]]") {
+            try await $0.blmpop(["l"], from: .left, count: 2, timeout: .seconds(2))
+        },
+        write("BLMOVE l m LEFT RIGHT 0", "$1 b", "b") {
+            try await $0.blmove("l", from: .left, to: "m", at: .right, timeout: nil)
+        },
+        write("BZPOPMIN z 0", "*3 $1 z $1 a ,1", "[z [a 1.0]]") {
+            try await $0.bzpopmin(["z"], timeout: nil)
+        },
+        write("BZPOPMAX z 0", "*3 $1 z $1 a ,2", "[z [a 2.0]]") {
+            try await $0.bzpopmax(["z"], timeout: nil)
+        },
+        write("BZMPOP 0 1 z MAX COUNT 1", "*2 $1 z *1 *2 $1 a ,1", "[z [[a 1.0]]]") {
+            try await $0.bzmpop(["z"], from: .max, timeout: nil)
+        },
+    ]
 }

@@ -1,4 +1,4 @@
-import MartletEngine
+import MartletCommands
 import MartletEssentials
 import MartletLogging
 import MartletMembership
@@ -10,6 +10,7 @@ import MartletTestSupport
 import Synchronization
 import Testing
 
+@testable import MartletEngine
 @testable import MartletServer
 
 /// The sessions of one loop over memory streams, with the test in the role of the data plane.
@@ -48,6 +49,8 @@ final class SessionHarness: ClientHost {
     private let services: SessionServices
     private var clients: [Client] = []
     private var requests: [Request] = []
+    /// What blocked clients have told the data plane.
+    private(set) var waitRequests: [WaitRequest] = []
     var isStorageBehind = false
     private(set) lazy var desk = ClientDesk(
         index: 0, loop: loop, node: services, host: self,
@@ -92,6 +95,21 @@ final class SessionHarness: ClientHost {
         settle()
     }
 
+    /// The oldest request that is not answered yet, as a command.
+    var nextCommand: String? {
+        requests.first.map { request in
+            KeyRequest(key: request.key.bytes, operation: request.operation).arguments
+                .map { String(decoding: $0, as: UTF8.self) }.joined(separator: " ")
+        }
+    }
+
+    /// Sends a notice to the client that has joined the key's line last.
+    func notify(_ kind: WaitNotice.Kind, _ key: String) throws {
+        let request = try #require(waitRequests.last { $0.key.bytes == Array(key.utf8) })
+        desk.notify(WaitNotice(kind: kind, waiter: request.waiter, key: request.key))
+        settle()
+    }
+
     /// Runs passes of the loop until nothing is left to do.
     func settle() {
         var hasWorked = true
@@ -123,6 +141,10 @@ final class SessionHarness: ClientHost {
     var keyReader: KeyReader { fatalError("the harness has no keys to scan") }
 
     func submit(_ request: consuming Request) { requests.append(request) }
+    func submit(_ request: WaitRequest) { waitRequests.append(request) }
+    func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {
+        done(MemberReplies())
+    }
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func canReach(_ node: NodeNumber) -> Bool { true }
     func noteForeground(ns: UInt64) {}
@@ -147,6 +169,7 @@ private final class SessionServices: ClientServices {
     let logins = LoginGuard()
     let access: NodeAccess
     let slowlog = Slowlog()
+    let channels = ChannelHub()
     let tls: NodeTLS
     let addresses = PeerAddresses(
         own: NodeNumber(rawValue: 1), at: SessionServices.ownAddresses, seeds: [])

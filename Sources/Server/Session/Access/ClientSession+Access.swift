@@ -27,6 +27,7 @@ extension ClientSession {
     /// Makes the connection the default user's, as a new one is.
     func logOut() {
         desk.removeMonitor(self)
+        unsubscribeAll()
         access.user = desk.users.defaultUser
         setAuthenticated(user.isOpen)
     }
@@ -35,18 +36,20 @@ extension ClientSession {
     /// its passwords leaves its connections open.
     func usersChanged() {
         guard let current = desk.users[user.name], current.id == user.id,
-            mode == .normal || current.mayRun(.monitor)
+            mode == .normal || current.mayRun(.monitor), maySubscribeToAll(as: current)
         else {
             // Commands in flight are still answered, such as the one that deleted the user.
             return closeWhenAnswered()
         }
         access.user = current
         updateScreening()
+        checkBlockedCommand()
     }
 
     func updateScreening() {
         access.isScreened =
             !access.isAuthenticated || !user.isUnrestricted || desk.isMonitored || mode != .normal
+            || !subscriptions.isEmpty
     }
 
     /// Checks the command that is in the parser, and shows it to monitors.
@@ -78,6 +81,7 @@ extension ClientSession {
             return .error("NOAUTH Authentication required.")
         }
         if let refusal = refusalByRules(of: input.parser) { return refusal }
+        if let refusal = refusalWhileSubscribed(of: command) { return refusal }
         if mode != .normal,
             !CommandTable.spec(command).flags.isDisjoint(with: [.write, .readonly])
         {

@@ -24,6 +24,7 @@ struct ClientCommands: CommandHandler {
         .clientNoTouch: { $0.setFlag($1[2]) { $0.leavesUseUnchanged = $1 } },
         .clientPause: { $0.pauseClients($1) },
         .clientUnpause: { group, _ in group.unpauseClients() },
+        .clientUnblock: { $0.unblock($1) },
         .clientTrackingInfo: { group, _ in group.answer(noTracking) },
     ]
 
@@ -95,6 +96,28 @@ struct ClientCommands: CommandHandler {
     private static func killed(_ count: Int, isOld: Bool) -> Reply {
         guard isOld else { return .integer(Int64(count)) }
         return count > 0 ? .ok : .error("ERR No such client")
+    }
+
+    // MARK: UNBLOCK
+
+    private func unblock(_ arguments: [[UInt8]]) {
+        guard arguments.count <= 4 else { return answer(.error("ERR syntax error")) }
+        let reply: Reply
+        switch arguments.count == 4 ? Keyword(arguments[3]) : "timeout" {
+        case "timeout": reply = .nullArray
+        case "error": reply = .error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+        default: return answer(.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
+        }
+        guard let id = Int64(decimal: arguments[2]) else {
+            return answer(.error("ERR value is not an integer or out of range"))
+        }
+        answerGathered { desk -> Bool in
+            let blocked = desk.sessions.all.first { $0.info.id == id }?.blocked
+            blocked?.stop(with: reply)
+            return blocked != nil
+        } _: { _, found in
+            .integer(found.contains(true) ? 1 : 0)
+        }
     }
 
     // MARK: PAUSE

@@ -23,6 +23,8 @@ struct ConnectionCommands: CommandHandler {
 
     private func ping(_ arguments: [[UInt8]]) {
         switch arguments.count {
+        case 1...2 where session.isLimitedToPubSub:
+            answer(.array([.bulk("pong"), .bulk(arguments.dropFirst().first ?? [])]))
         case 1: answer(.simple("PONG"))
         case 2: answer(.bulk(arguments[1]))
         default: answer(.error("ERR wrong number of arguments for 'ping' command"))

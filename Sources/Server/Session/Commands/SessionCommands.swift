@@ -21,6 +21,7 @@ enum SessionCommands {
         add(ClusterCommands.self)
         add(ConfigurationCommands.self)
         add(ConnectionCommands.self)
+        add(PubSubCommands.self)
         add(ScanCommands.self)
         add(ServerCommands.self)
         add(ToolCommands.self)

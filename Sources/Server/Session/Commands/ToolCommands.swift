@@ -6,8 +6,7 @@ internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings
 
-/// What tools ask of every Redis: the answers of a server that has no modules, functions or
-/// channels.
+/// What tools ask of every Redis: the answers of a server that has no modules or functions.
 struct ToolCommands: CommandHandler {
     let session: ClientSession
 
@@ -28,11 +27,6 @@ struct ToolCommands: CommandHandler {
         },
         .functionFlush: { $0.flushFunctions($1) },
         .functionList: { $0.listFunctions($1) },
-        .pubsubChannels: { group, _ in group.answer(.array([])) },
-        .pubsubNumPat: { group, _ in group.answer(.integer(0)) },
-        .pubsubNumSub: { group, arguments in
-            group.answer(.array(arguments.dropFirst(2).flatMap { [.bulk($0), .integer(0)] }))
-        },
     ]
 
     // MARK: MEMORY

@@ -64,9 +64,10 @@ struct TransactionCommands: CommandHandler {
         case .key, .plan, .failure: break
         }
         let command = session.pending.command
-        // Between the replies of EXEC there is nothing to leave out.
+        // Between the replies of EXEC there is nothing to leave out, and no room for more.
         if let command,
             CommandTable.spec(command).flags.contains(.noMulti) || command == .clientReply
+                || command.changesSubscriptions
         {
             refuseQueued(.error("ERR Command not allowed inside a transaction"))
             return true

@@ -1,0 +1,128 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletRecords
+
+/// A session's blocking command: carries out what its `BlockedClient` decides.
+///
+/// Any call into the host or the session may end the command before it returns. Confined to its
+/// loop.
+final class BlockedCommand {
+    let id: CommandID?
+    let wait: BlockingWait
+    /// Holds the current attempt.
+    let progress: PendingReplies.PlanProgress
+    private unowned let session: ClientSession
+    private let plan: MultiKeyPlan
+    private let sequence: UInt32
+    private let waiter: UInt64
+    private let keys: [ObjectKey]
+    private var joinedCount = 0
+    private var client: BlockedClient
+    private var timer: Timer?
+
+    init(
+        _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, sequence: UInt32,
+        of session: ClientSession
+    ) {
+        id = session.pending.command
+        self.wait = wait
+        self.progress = progress
+        self.session = session
+        self.sequence = sequence
+        plan = progress.plan
+        let loop = session.desk.index
+        waiter = RequestNumber(loop: loop, session: session.index, sequence: sequence).rawValue
+        keys = wait.keys.map { ObjectKey($0, in: session.options.database) }
+        client = BlockedClient(keyCount: keys.count)
+    }
+
+    /// Whether it has found its keys empty.
+    var hasWaited: Bool { client.hasWaited }
+
+    private var isOver: Bool { session.blocked !== self }
+
+    func begin() {
+        if let ms = wait.timeoutMs {
+            timer = Timer(loop: session.desk.loop) { [weak self] in self?.stop(with: .nullArray) }
+            // The loop's clock is rounded down.
+            timer?.set(afterMs: ms + 1)
+        }
+        for key in keys where !isOver {
+            joinedCount += 1
+            send(.join(wantsSortedSet: wait.wantsSortedSet), key)
+        }
+    }
+
+    func receive(_ notice: WaitNotice) {
+        // It is for an earlier command of the session, or for an earlier session.
+        guard notice.waiter == waiter, let key = keys.firstIndex(of: notice.key) else { return }
+        switch notice.kind {
+        case .joined(let mayTry): carryOut(client.noteJoined(key, mayTry: mayTry))
+        // During `CLIENT PAUSE` the turn runs out, and goes to other nodes' clients.
+        case .turn: if !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }
+        }
+    }
+
+    func finishAttempt(_ reply: Reply) { carryOut(client.finishAttempt(reply)) }
+
+    /// Ends the wait with `reply`, unless an attempt in flight finds an element.
+    func stop(with reply: Reply) { carryOut(client.stop(with: reply)) }
+
+    /// The client has gone. An attempt in flight ends as an ordinary plan, and takes nothing.
+    func abandon() {
+        progress.plan.abandon()
+        end()
+    }
+
+    private func carryOut(_ actions: [BlockedClient.Action]) {
+        // The next flush resumes reading: see `ReadSuspension.blocked`.
+        if hasWaited, session.stream.isReadingPaused { session.markDirty() }
+        for action in actions where !isOver {
+            switch action {
+            case .attempt(let indices, let isRetry):
+                progress.plan = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
+                if isRetry { restartAccounting() }
+                session.advance(progress, sequence, [])
+            case .pass(let index): send(.pass, keys[index])
+            case .finish(let reply):
+                if reply == .nullArray || reply.isError { restartAccounting() }
+                end()
+                session.complete(sequence, reply)
+                // The next flush resumes it, and starts the commands that have arrived meanwhile.
+                if session.input.unparsedBytes > 0 { session.stream.pauseReading() }
+            }
+        }
+    }
+
+    /// The time spent waiting is no latency.
+    private func restartAccounting() {
+        session.pending.restart(sequence, nowNs: session.desk.loop.now.monotonicNs)
+    }
+
+    private func end() {
+        session.blocked = nil
+        timer?.close()
+        for key in keys.prefix(joinedCount) { send(.leave, key) }
+    }
+
+    private func send(_ step: WaitRequest.Step, _ key: ObjectKey) {
+        session.host.submit(WaitRequest(step, waiter: waiter, key: key))
+    }
+}
+
+extension ClientSession {
+    /// Ends a wait that the user's new rules do not allow.
+    func checkBlockedCommand() {
+        guard let blocked, let id = blocked.id else { return }
+        let filter = user.keyFilter(for: id)
+        if !user.mayRun(id) {
+            blocked.stop(with: Denial.command(id).reply)
+        } else if let key = blocked.wait.keys.first(where: { filter?.shows($0) == false }) {
+            blocked.stop(with: Denial.key(key, index: 1).reply)
+        }
+    }
+}
