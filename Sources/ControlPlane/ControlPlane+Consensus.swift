@@ -321,7 +321,12 @@ extension ControlPlane {
                 proposals[index].sinceNs = now.monotonicNs
                 effects.append(.send(leader, .propose(proposal.id, proposal.change)))
             } else if let topology = topologyReadmitting(proposal.change, now: now) {
-                answer(proposal.id, .accepted(proposal.id, topology), into: &effects)
+                // It may have been downgraded since it was admitted.
+                let levels = FeatureLevel.initial...proposal.id.joinerLevel
+                let refusal = topology.featureLevel.refusal(ofNodeSupporting: levels).map {
+                    ControlMessage.refused(proposal.id, reason: $0, isFinal: true)
+                }
+                answer(proposal.id, refusal ?? .accepted(proposal.id, topology), into: &effects)
             } else if proposal.target != nil {
                 proposals[index].target = nil
                 proposals[index].sinceNs = now.monotonicNs
