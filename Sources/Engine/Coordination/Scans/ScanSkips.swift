@@ -27,6 +27,8 @@ public struct ScanSkips: Sendable {
             let partition = PartitionID(rawValue: UInt16(index))
             guard valuesLeft >= 0 else { return }
             guard context.isOfThisShard(partition), let tree = trees[partition] else { continue }
+            // Only a read reports the corruption, so that the page comes from another replica.
+            guard !trees.lossy.contains(partition) else { continue }
             let hasDeletions = tree.total.tombstones > 0 || tree.cutMs > 0
             let isOver =
                 tree.total.values == 0

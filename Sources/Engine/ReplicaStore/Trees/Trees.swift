@@ -65,6 +65,9 @@ struct Trees: Sendable {
     private var lastScrubs: [PartitionID: ClosedRange<UInt64>] = [:]
     /// Partitions that are being ingested off the loop, and cannot be counted. Never iterated.
     private var sealed: Set<PartitionID> = []
+    /// Partitions whose trees have lost records that a recount could not read, since this process
+    /// started. An empty leaf proves nothing there. Never iterated.
+    private(set) var lossy: Set<PartitionID> = []
 
     init(_ partitioning: Partitioning, loop: Int, loops: Int, share: KeyShare? = nil) {
         self.share = share
@@ -112,6 +115,7 @@ struct Trees: Sendable {
         (uncounted, corrupt) = (split.parts(of: uncounted), split.parts(of: corrupt))
         suspected = split.parts(of: suspected)
         sealed = Set(split.parts(of: Array(sealed)))
+        lossy = Set(split.parts(of: Array(lossy)))
         (backoffs, lastScrubs) = (split.copyToParts(backoffs), split.copyToParts(lastScrubs))
         nextScrub.place *= split.partCount
     }
@@ -261,6 +265,7 @@ struct Trees: Sendable {
         mustRecount = false
         moved = []
         sealed = []
+        lossy = []
         whole = own
     }
 
@@ -272,6 +277,7 @@ struct Trees: Sendable {
         if recount?.partition == partition { recount = nil }
         moved.removeAll { $0 == partition }
         sealed.remove(partition)
+        lossy.remove(partition)
         whole.append(partition)
     }
 
@@ -433,6 +439,7 @@ struct Trees: Sendable {
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
         if hasLost {
+            lossy.insert(partition)
             findings.append(.recordsLost(partition))
             if recount?.hasSubtracted == true {
                 invalidate(partitioning.positions(of: partition).lowerBound)
