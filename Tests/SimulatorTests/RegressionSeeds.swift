@@ -89,5 +89,11 @@ enum RegressionSeeds {
         2_100_004_019,
         // A checker held a node to a deleted value's timestamp after the common clock went back.
         2_100_005_690,
+        // Without a leader, a joiner that had been downgraded got a topology of a higher level.
+        2_200_000_396,
+        // A scan at r = 1 skipped a leaf from which a scrub had removed an unreadable record.
+        2_200_000_601,
+        // A home that had evicted its key did not repeat a turn that had come too early.
+        2_200_001_194,
     ]
 }

@@ -79,7 +79,8 @@ struct WaitLines: Sendable {
             guard message.step == .pass, endTurn(of: waiter, &state, now), state.turns.isEmpty
             else { break }
             // The pop may have read other replicas before the write reached them.
-            if Self.contents(of: key, &store, context).count(for: waiter) ?? 0 > 0 {
+            let contents = Self.contents(of: key, &store, context)
+            if contents == .unknown || contents.count(for: waiter) ?? 0 > 0 {
                 state.dueNs = WaitTiming.end(of: state.retryNs, now)
                 state.retryNs = min(2 * state.retryNs, WaitTiming.pollNs)
             }
