@@ -88,7 +88,7 @@ struct BlockingPop: BlockingCommand {
         guard let cause = replies.lazy.compactMap(\.errorLine).first else {
             return .finished(.nullArray)
         }
-        let message = "popped elements could not be put back: \(cause.code) \(cause.message)"
+        let message = "popped elements could not be reinserted: \(cause.code) \(cause.message)"
         return .finished(.error("ERR", .partlyDone, message))
     }
 }
