@@ -23,8 +23,9 @@ public struct CommandFailure: Error, Sendable, Equatable {
 
     static func collectionTooLarge(sizeMax: Int) -> CommandFailure {
         CommandFailure(
-            "ERR collection exceeds maximum allowed size (value-max is \(sizeMax) bytes, and each "
-                + "element counts its length plus about 128): remove elements or raise value-max")
+            "ERR collection exceeds maximum allowed size (collection-max is \(sizeMax) bytes, and "
+                + "each element counts its length plus about 128): remove elements or use more keys"
+        )
     }
 
     static let keyTooLarge = CommandFailure(

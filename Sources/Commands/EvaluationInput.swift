@@ -23,6 +23,7 @@ public struct EvaluationInput: Sendable {
     private var randomSeed: UInt64 = 0
     public var nowMs: UInt64
     let valueSizeMax: Int
+    private(set) var collectionSizeMax = Object.payloadSizeMax
 
     /// - Parameter string: nil if the key does not exist or has expired.
     public init(string: StringView?, nowMs: UInt64, valueSizeMax: Int = Self.valueSizeMaxOfRedis) {
@@ -32,7 +33,11 @@ public struct EvaluationInput: Sendable {
     }
 
     /// - Parameter randomSeed: should differ from one command to the next.
-    public init(_ object: borrowing Object, nowMs: UInt64, valueSizeMax: Int, randomSeed: UInt64) {
+    public init(
+        _ object: borrowing Object, nowMs: UInt64, valueSizeMax: Int, collectionSizeMax: Int,
+        randomSeed: UInt64
+    ) {
+        self.collectionSizeMax = collectionSizeMax
         if object.needsCollections {
             current = nil
             typed = Typed(copy object, nowMs: nowMs)
@@ -56,7 +61,7 @@ public struct EvaluationInput: Sendable {
     /// As `TYPE` replies it.
     var typeName: String { exists ? typed?.object.typeName ?? "string" : "none" }
 
-    /// The bytes that the value counts towards `valueSizeMax`.
+    /// The bytes that the value counts towards its size limit.
     var size: Int { current?.bytes.count ?? typed?.object.payloadSize ?? 0 }
 
     /// A generator for commands that pick elements at random.
@@ -101,6 +106,19 @@ public struct EvaluationInput: Sendable {
     func checkSize(_ size: Int, adding added: Int = 0) throws(CommandFailure) {
         let (total, overflow) = size.addingReportingOverflow(added)
         guard !overflow, total <= valueSizeMax else { throw .tooLarge }
+    }
+
+    /// Rejects a reply with `count` of the collection's elements if building it would hold the event
+    /// loop for long. The limit is about 400,000 short elements.
+    func checkReply(elements count: Int) throws(CommandFailure) {
+        guard let object = typed?.object, object.cellCount > 0 else { return }
+        let sizeMax = max(valueSizeMax, 16 << 20)
+        guard min(count, object.cellCount) * (object.meanCellSize + 24) > sizeMax, count > 1,
+            object.payloadSize > sizeMax
+        else { return }
+        throw CommandFailure(
+            "ERR the reply would exceed \(sizeMax) bytes: read the collection in parts, with "
+                + "smaller ranges or HSCAN, SSCAN or ZSCAN")
     }
 
     /// Rejects a write that would take a collection beyond its bounds. Removals always pass.

@@ -110,6 +110,9 @@ public enum Operation: Sendable, Equatable {
     /// Whether the reply is the time that is left until the key expires.
     public var readsTimeToLive: Bool { traits.contains(.readsTimeToLive) }
 
+    /// Whether it may visit every element of a collection, however small its reply is.
+    public var searchesCollection: Bool { traits.contains(.searchesCollection) }
+
     /// Whether it is the commands of a `MULTI` block.
     public var isTransaction: Bool {
         if case .transaction = engineOperation { true } else { false }
@@ -130,7 +133,7 @@ public enum Operation: Sendable, Equatable {
                 let outcome = try command.body.evaluate(input)
                 if let mutation = outcome.mutation, mutation.writesCollection {
                     let isUndo = command.body.traits.contains(.undoesRemoval)
-                    let sizeMax = isUndo ? Object.payloadSizeMax : input.valueSizeMax
+                    let sizeMax = isUndo ? Object.payloadSizeMax : input.collectionSizeMax
                     try input.checkBounds(ofCollectionAfter: mutation, sizeMax: sizeMax)
                 }
                 return outcome

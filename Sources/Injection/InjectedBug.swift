@@ -197,6 +197,10 @@ public enum InjectedBug: CaseIterable, Sendable {
     case expiresUnseenIncrements
     /// A merge of concurrent collections keeps the elements of one side only.
     case mergeDropsConcurrentAdds
+    /// A replica completes a patch although it lacks the writes before it.
+    case appliesPatchesOutOfOrder
+    /// The record of a removed cell stays on disk.
+    case keepsRemovedCells
     /// A collection's tombstone removes elements that it has not seen.
     case removalBeatsUnseenAdd
     /// A live collection is taken for a tombstone, and purged.

@@ -1,13 +1,13 @@
 internal import MartletCausality
 public import MartletEssentials
-internal import MartletHashing
 
 // The head record of a key. On disk and on the wire, the same bytes in both. Never reorder or
 // reuse.
 //
 //     u8       format version, 1 to 5
-//     u8       type: 1 string, 2 with collections (version 5); the highest bit is set when an entry
-//              has a deadline (kind 1) or a hash field has a TTL entry
+//     u8       type: 1 string, 2 with collections, 3 an outline: with collections but without their
+//              cells (both version 5). The highest bit is set when an entry has a deadline (kind 1)
+//              or a hash field has a TTL entry
 //     …        causal context (CausalContext+Coding)
 //     varint   number of entries
 //       u64    actor of the dot (little endian)     } per entry, ascending by dot
@@ -19,7 +19,7 @@ internal import MartletHashing
 //       varint deadline in ms since 1970            } deadline kind 1 only
 //       …      content                              }
 //     …        marks of counters (CounterMark+Coding), from version 2 on
-//     …        collections (Collections+Coding), in type 2
+//     …        collections (Collections+Coding), in types 2 and 3
 //     u32      the low half of XXH3-64 of all bytes before (little endian)
 //
 // Content kinds: 0 none, 1 register (varint length, bytes), 2 share of whole numbers (varint start,
@@ -47,27 +47,42 @@ extension Object {
 
     private static let stringType: UInt8 = 1
     private static let collectionType: UInt8 = 2
+    private static let outlineType: UInt8 = 3
     private static let deadlineFlag: UInt8 = 0x80
-    private static let checksumSize = 4
     /// What expired shares add to their content kind.
     private static let shareExpired: UInt8 = 3
     private static let causalRegister: UInt8 = 7
     /// Beside the kinds of an entry.
     private static let liftFlag: UInt8 = 0x80
 
-    public func encoded() -> [UInt8] {
+    /// The whole object.
+    public func encoded() -> [UInt8] { encoded(outlining: nil) }
+
+    /// The head without the cells of its collections, but with their totals.
+    ///
+    /// - Parameter generation: names the cell records that go with it.
+    public func outline(generation: UInt64 = 0) -> [UInt8] {
+        invariant(collections != nil, "only a collection has an outline")
+        return encoded(outlining: generation)
+    }
+
+    @inline(__always)
+    private func encoded(outlining generation: UInt64?) -> [UInt8] {
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(40 + 32 * entries.count + 12 * context.actorCount + payloadSize)
+        let size = collections == nil ? payloadSize : generation == nil ? 64 + memorySize : 96
+        bytes.reserveCapacity(40 + 32 * entries.count + 12 * context.actorCount + size)
         let version = formatVersion
         bytes.append(version)
-        let type = collections == nil ? Self.stringType : Self.collectionType
+        let type =
+            collections == nil
+            ? Self.stringType : generation == nil ? Self.collectionType : Self.outlineType
         bytes.append(type | (deadlineMsAny ? Self.deadlineFlag : 0))
         context.encode(into: &bytes)
         bytes.appendVarint(UInt64(entries.count))
         entries.forEach { Self.encode($0, into: &bytes) }
         if version > Self.formatVersionWithoutCounters { covered.encode(into: &bytes) }
-        collections?.encode(into: &bytes)
-        bytes.appendLittleEndian(UInt32(truncatingIfNeeded: xxh3(bytes)))
+        collections?.encode(into: &bytes, outlining: generation)
+        bytes.appendChecksum()
         return bytes
     }
 
@@ -77,20 +92,26 @@ extension Object {
 
     /// Reads the record that lies at `range`.
     public init(decoding bytes: [UInt8], at range: Range<Int>) throws(DecodingError) {
-        guard range.count > Self.checksumSize else { throw .truncated }
-        let body = range.dropLast(Self.checksumSize)
-        var trailer = ByteReader(bytes, in: body.upperBound..<range.upperBound)
-        let stored: UInt32 = try trailer.readLittleEndian()
-        guard UInt32(truncatingIfNeeded: xxh3(bytes.span.extracting(body))) == stored else {
-            throw .invalid("object checksum")
-        }
-        var reader = ByteReader(bytes, in: body)
+        try self.init(decoding: bytes, at: range, allowsOutline: false)
+    }
+
+    /// Reads a head record, which may be an outline. The result describes the key: its context,
+    /// digest, type, size and lifetime. It must not be merged, written or shown to a command.
+    public init(head bytes: [UInt8]) throws(DecodingError) {
+        try self.init(decoding: bytes, at: bytes.indices, allowsOutline: true)
+    }
+
+    init(decoding bytes: [UInt8], at range: Range<Int>, allowsOutline: Bool) throws(DecodingError) {
+        var reader = try ByteReader(checking: bytes, in: range)
         let version = try reader.readByte()
         guard 1...Self.formatVersion ~= version else { throw .unknownVersion(version) }
         let type = try reader.readByte()
         let hasCollections = version > Self.formatVersionWithoutCollections
-        guard type & ~Self.deadlineFlag == (hasCollections ? Self.collectionType : Self.stringType)
-        else { throw .invalid("object type") }
+        let isOutline = hasCollections && type & ~Self.deadlineFlag == Self.outlineType
+        let expected = hasCollections ? Self.collectionType : Self.stringType
+        guard isOutline ? allowsOutline : type & ~Self.deadlineFlag == expected else {
+            throw .invalid("object type")
+        }
         let context = try CausalContext(from: &reader)
         let count = try reader.readCount()
         var entries = InlineFirst<Entry>()
@@ -103,7 +124,10 @@ extension Object {
         }
         let marks = version == 1 ? [] : try [CounterMark](from: &reader, within: context)
         self.init(context: context, entries: entries, covered: marks)
-        if hasCollections { collections = try Collections(from: &reader, within: context) }
+        if hasCollections {
+            collections = try Collections(
+                from: &reader, of: bytes, within: context, isOutline: isOutline)
+        }
         try reader.finish()
         guard deadlineMsAny == (type & Self.deadlineFlag != 0) else {
             throw .invalid("deadline flag")
@@ -119,6 +143,11 @@ extension Object {
     /// Whether the record needs the feature level of collections, told by its first byte.
     public static func needsCollections(record: Span<UInt8>) -> Bool {
         !record.isEmpty && record[0] > formatVersionWithoutCollections
+    }
+
+    /// Whether the record is an outline, told by two bytes.
+    public static func isOutline(record: Span<UInt8>) -> Bool {
+        record.count > 1 && record[0] == formatVersion && record[1] & ~deadlineFlag == outlineType
     }
 
     /// The oldest that can say all that is here.
@@ -140,7 +169,7 @@ extension Object {
         for index in entries.indices {
             if case .at = entries[index].deadline { return true }
         }
-        return collections?.tables.contains { $0.expiringCount > 0 } ?? false
+        return collections?.tables.contains { $0.totals.expiringCount > 0 } ?? false
     }
 
     private static func encode(_ entry: Entry, into bytes: inout [UInt8]) {

@@ -61,7 +61,7 @@ extension Object {
     public var valueSizeMax: Int {
         var size = entries.reduce(0) { max($0, $1.register?.count ?? 0) }
         for table in collections?.tables ?? [] {
-            for cell in table.cells {
+            table.forEachCell { cell in
                 if table.type != .list { size = max(size, cell.name.count) }
                 cell.entries.forEach { size = max(size, $0.bytes.count) }
             }

@@ -159,8 +159,8 @@ public struct Object: Sendable, Equatable {
 
     /// Drops entries written at or before `stamp`: what a cluster-wide flush has removed.
     public mutating func dropEntries(upTo stamp: Timestamp) {
-        if collections != nil, containsEvent(where: { $0.stamp <= stamp }) {
-            collections?.removeAll { $0.stamp <= stamp }
+        if collections != nil, hasEvent(upTo: stamp) {
+            collections?.removeAll(upTo: stamp)
             collections?.isExpired = false
         }
         entries.removeAll { $0.stamp <= stamp }

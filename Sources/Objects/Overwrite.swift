@@ -129,7 +129,8 @@ extension Object {
     /// an overwrite with that context leave anything beside it here.
     public func holdsMore(than context: CausalContext) -> Bool {
         entries.indices.contains { !context.contains(entries[$0].dot) }
-            || collections?.containsEvent { !context.contains($0.dot) } ?? false
+            || collections != nil && !context.includes(self.context)
+                && collections?.containsEvent { !context.contains($0.dot) } ?? false
     }
 
     /// Lifts what a client sees beside the registers `earlier` above them, and says whether there

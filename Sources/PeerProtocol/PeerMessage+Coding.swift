@@ -17,6 +17,7 @@ private enum Kind {
     static let handoff: UInt8 = 9
     static let hintsWanted: UInt8 = 10
     static let tree: UInt8 = 11
+    static let cellsWanted: UInt8 = 12
     static let epochWanted: UInt8 = 16
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
@@ -59,6 +60,11 @@ extension PeerMessage {
             bytes.append(Kind.unlock)
             bytes.appendVarint(id)
             key.encode(into: &bytes)
+        case .cellsWanted(let id, let key, let query):
+            bytes.append(Kind.cellsWanted)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
+            bytes.appendSized(query)
         case .wait(let message):
             bytes.append(Kind.wait)
             message.encode(into: &bytes)
@@ -174,7 +180,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .wrote,
+            .wait, .cellsWanted, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -233,6 +239,9 @@ extension PeerMessage {
                 id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
                 patienceMs: patienceMs)
         case Kind.unlock: self = .unlock(id, try PeerKey(from: &reader))
+        case Kind.cellsWanted:
+            let key = try PeerKey(from: &reader)
+            self = .cellsWanted(id: id, key: key, query: try reader.readSized())
         case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
         case Kind.forward:
             let consistency = try PeerConsistency(from: &reader)

@@ -34,6 +34,9 @@ public enum PeerMessage: Sendable, Equatable {
     case lock(id: UInt64, key: PeerKey, isExclusive: Bool, fingerprint: UInt64, patienceMs: UInt32)
     /// Release the lock that the request with this ID has asked for. It has no response.
     case unlock(UInt64, PeerKey)
+    /// Send the cells of this collection that a replica with this `CellQuery` lacks; answer
+    /// `differs`. From feature level 3 on.
+    case cellsWanted(id: UInt64, key: PeerKey, query: [UInt8])
     /// About a blocked client, in either direction. From feature level 3 on.
     indirect case wait(WaitMessage)
     /// Coordinate this command; answer `forwarded`.
@@ -69,7 +72,7 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .wait, .hintsKept, .epochTold, .executed, .control:
+            .lock, .unlock, .cellsWanted, .wait, .hintsKept, .epochTold, .executed, .control:
             nil
         }
     }
@@ -82,7 +85,7 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .write(let id, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
-            .lock(let id, _, _, _, _):
+            .lock(let id, _, _, _, _), .cellsWanted(let id, _, _):
             id == 0 ? nil : id
         case .unlock, .wait, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
             .handedOver,
@@ -100,7 +103,8 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+        case .unlock, .cellsWanted, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+            .epochWanted,
             .execute,
             .wrote,
             .wroteBeside,
@@ -128,7 +132,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+        case .unlock, .cellsWanted, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+            .epochWanted,
             .execute,
             .wrote,
             .wroteBeside,

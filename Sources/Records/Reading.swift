@@ -46,10 +46,21 @@ public struct ScanLimits: Equatable, Sendable {
     public var entriesMax: Int
     /// Bytes of keys and values together; the entry that reaches it is still visited.
     public var bytesMax: Int
+    public var cells: Cells
 
-    public init(entriesMax: Int, bytesMax: Int) {
+    /// What a scan of objects does about the cell records of large collections.
+    public enum Cells: Sendable {
+        /// It visits only heads.
+        case skipped
+        case visited
+        /// It visits only heads, and reports one whose cells do not match it as an empty record.
+        case verified
+    }
+
+    public init(entriesMax: Int, bytesMax: Int, cells: Cells = .skipped) {
         self.entriesMax = entriesMax
         self.bytesMax = bytesMax
+        self.cells = cells
     }
 
     /// Whether the next entry is one too many.
@@ -62,6 +73,7 @@ public struct ScanLimits: Equatable, Sendable {
     }
 
     public static let unlimited = ScanLimits(entriesMax: .max, bytesMax: .max)
+    public static let everyRecord = ScanLimits(entriesMax: .max, bytesMax: .max, cells: .visited)
 }
 
 /// What a scan has found.

@@ -6,8 +6,9 @@ public import MartletPlacement
 //     u64  position of the key (big endian, so that records sort along the ring)
 //     varint length of the key in bytes (0 to 65,536)
 //     …    key
-//     u8   kind: 0 head (context, deadlines, and a string's value); 1 is kept for cells
-//     …    name of the cell (kind 1)
+//     u8   kind: 0 head (context, deadlines, and a string's value), 1 cell
+//     u64  in a cell: the generation that its head names (big endian)
+//     …    in a cell: its type and name (see CellRecords in Objects)
 //
 // Position first makes a slot, a partition at any Q, a tree segment and a transfer each one
 // contiguous range: see docs/internals/formats.md.
@@ -15,6 +16,7 @@ public import MartletPlacement
 /// Names of records in the objects family.
 public enum RecordKey {
     static let headKind: UInt8 = 0
+    private static let cellKind: UInt8 = 1
 
     /// The record that holds a key's context and, for a string, its value.
     public static func head(of key: ObjectKey) -> [UInt8] {
@@ -26,6 +28,38 @@ public enum RecordKey {
         bytes.append(contentsOf: key.bytes)
         bytes.append(headKind)
         return bytes
+    }
+
+    /// What the cell records of a head share. Those of other generations are leftovers.
+    public static func cells(ofHead name: [UInt8], generation: UInt64) -> [UInt8] {
+        var prefix = allCells(ofHead: name).from
+        prefix.appendBigEndian(generation)
+        return prefix
+    }
+
+    /// The end of the range that begins at such a prefix.
+    public static func end(ofCells prefix: [UInt8]) -> [UInt8] { prefix + [0xFF] }
+
+    /// The range of a head's cell records, of all generations.
+    public static func allCells(ofHead name: [UInt8]) -> (from: [UInt8], to: [UInt8]) {
+        (name.dropLast() + [cellKind], name.dropLast() + [cellKind + 1])
+    }
+
+    /// The name of the head that a cell record belongs to; nil for any other record.
+    public static func head(ofCell name: Span<UInt8>) -> [UInt8]? {
+        var (size, shift, next) = (0, 0, 8)
+        repeat {
+            guard next < name.count, shift <= 21 else { return nil }
+            size |= Int(name[next] & 0x7F) << shift
+            (shift, next) = (shift + 7, next + 1)
+        } while name[next - 1] >= 0x80
+        guard next + size < name.count - 1, name[next + size] == cellKind else { return nil }
+        return (0..<next + size).map { name[$0] } + [headKind]
+    }
+
+    /// The key that a head or cell record belongs to; nil for a malformed name.
+    public static func owner(of name: [UInt8]) -> ObjectKey? {
+        try? parseHead(head(ofCell: name.span) ?? name)
     }
 
     /// The least record key at or after `position`.

@@ -86,6 +86,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var keepaliveSeconds = 0
     public internal(set) var drainTimeoutMs = 0
     public internal(set) var valueBytesMax = 0
+    public internal(set) var collectionBytesMax = 0
     public internal(set) var commandBytesMax = 0
     public internal(set) var clientOutputBytesMax = 0
     public internal(set) var clientMemoryBytesMax = 0

@@ -45,8 +45,17 @@ extension Setting {
             large one delays other requests on its shard: about 10 ms for 16mb. Repair never rejects
             a value for its size, and the siblings of a key travel in one peer frame, which sets the
             upper limit. A setting of up to 512mb is accepted with a warning and treated as 128mb.
-            It also limits a hash, set, sorted set or list, in which each element counts its length
-            plus about 128 bytes.
+            It also limits each element of a collection.
+            """),
+        Setting(
+            .clients, "collection-max", \.collectionBytesMax, ByteSize(1 << 10...320 << 20),
+            default: "320mb", isChangeable: true, agreement: .same,
+            "maximum size of a collection",
+            """
+            Limits a hash, set, sorted set, list or stream, in which each element counts its length
+            plus about 128 bytes. A collection is held in memory while it is in use, where it takes
+            about half of that, and a new replica receives it in one peer frame, which sets the upper
+            limit.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

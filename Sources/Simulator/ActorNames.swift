@@ -62,7 +62,8 @@ struct ActorNames {
 
     mutating func text(record: [UInt8], key: [UInt8]) -> String {
         do {
-            return text(try Object(decoding: record), key: key)
+            let form = ObjectPatch.isPatch(record) ? "patch " : ""
+            return form + text(try Object(headOfSent: record), key: key)
         } catch {
             return "undecodable: \(error)"
         }

@@ -275,6 +275,7 @@ extension ClusterOptions.Bounds {
             settings.leafKeysMax = 0
             settings.countedMax = 1
         }
+        if let inlineCells { settings.inlineCellsMax = inlineCells }
         if let count = endings { settings.endingsMax = count }
         if let bytes = heavyWork {
             settings.heavyWork.sizeMin = 0

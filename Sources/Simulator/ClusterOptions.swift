@@ -70,5 +70,7 @@ struct ClusterOptions {
         var heavyWork: Int?
         /// Requests that may end in a pass.
         var endings: Int?
+        /// Of a collection that is one record.
+        var inlineCells: Int?
     }
 }

@@ -19,7 +19,13 @@ struct Disk {
             _modify { yield &families[family.index] }
         }
 
+        /// They are not among the objects, as scans skip them.
+        var cells = CellRecords()
+
+        var objects: Objects { Objects(table: self[.objects], cells: cells) }
+
         mutating func apply(_ change: WriteBatch.Change) {
+            guard !cells.apply(change) else { return }
             switch change {
             case .put(let family, let key, let value): self[family][key] = value
             case .delete(let family, let key): self[family][key] = nil
@@ -40,8 +46,17 @@ struct Disk {
     /// The records of objects, by their keys.
     struct Objects {
         fileprivate let table: [[UInt8]: [UInt8]]
+        let cells: CellRecords
 
-        subscript(key: ObjectKey) -> [UInt8]? { table[RecordKey.head(of: key)] }
+        /// The whole record, also of a collection that has one for each cell.
+        subscript(key: ObjectKey) -> [UInt8]? {
+            let name = RecordKey.head(of: key)
+            return table[name].map { cells.whole($0, named: name) }
+        }
+
+        fileprivate func contains(where isWanted: ([UInt8]) -> Bool) -> Bool {
+            table.contains { isWanted(cells.whole($1, named: $0)) }
+        }
 
         var isEmpty: Bool { table.isEmpty }
 
@@ -85,7 +100,7 @@ struct Disk {
     private var durable = Tables()
     private(set) var unsynced: [Batch] = []
 
-    var records: Objects { Objects(table: written[.objects]) }
+    var records: Objects { written.objects }
     /// Hints and their accounts.
     var hints: [[UInt8]: [UInt8]] { written[.hints] }
 
@@ -250,17 +265,17 @@ struct Disk {
 
     /// Whether some of them hold values that do not expire: others may be gone at any time.
     var hasLastingValues: Bool {
-        durable[.objects].values.contains { record in
+        durable.objects.contains { record in
             guard let object = try? Object(decoding: record) else { return false }
             return object.hasValue && object.deadlineMs == nil
         }
     }
 
-    var durableKeys: [ObjectKey] { Objects(table: durable[.objects]).keys }
+    var durableKeys: [ObjectKey] { durable.objects.keys }
 
     /// Whether some record cannot be read.
     var hasDamagedRecords: Bool {
-        written[.objects].values.contains { !Self.isReadable($0) }
+        written.objects.contains { !Self.isReadable($0) }
     }
 
     static func isReadable(_ record: [UInt8]) -> Bool { (try? Object(decoding: record)) != nil }
@@ -287,6 +302,12 @@ struct Disk {
                     ?? .delete(.objects, key: name)
             }
         }
+    }
+
+    /// Loses the record of one cell of a large collection.
+    mutating func loseCell(of key: ObjectKey) {
+        written.cells.removeFirst(ofHead: RecordKey.head(of: key))
+        durable.cells = written.cells
     }
 
     /// What is in place of a record that lies in a block which cannot be read: it is not found by
@@ -317,7 +338,7 @@ struct Disk {
             records.append(hint.record)
         }
         return records.contains { record in
-            (try? Object(decoding: record))?.context.contains(dot) ?? false
+            (try? Object(head: record))?.context.contains(dot) ?? false
         }
     }
 
@@ -367,7 +388,9 @@ struct Disk {
             guard records.count < limits.entriesMax, bytes < limits.bytesMax else {
                 return (records, key)
             }
-            records.append(Record(key: key, value: value))
+            let isIncomplete =
+                limits.cells == .verified && written.cells.whole(value, named: key).isEmpty
+            records.append(Record(key: key, value: isIncomplete ? [] : value))
             bytes += key.count + value.count
         }
         return (records, nil)

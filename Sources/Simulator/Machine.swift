@@ -135,6 +135,8 @@ final class Process {
         /// What the pass under way has still to do, and what follows from what it did last.
         var work = FIFO<LoopWork>()
         var effects = EffectQueue()
+        /// The cells as the data plane has stored them, written or not: for the ledger.
+        var cells = CellRecords()
         /// The clocks, read once a pass; nil between passes.
         var passNow: Now?
         /// When that was.

@@ -193,7 +193,8 @@ struct Mail {
         let sharding = cluster.sharding(of: index)
         switch request {
         case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
-            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key):
+            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .cellsWanted(_, let key, _):
             return sharding.shard(of: Position(rawValue: key.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))
         case .tree(_, let question):

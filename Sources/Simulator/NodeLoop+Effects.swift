@@ -136,6 +136,13 @@ extension NodeLoop {
                 packing.add(key: key.span, value: value.span)
             }
             result = packing.result(next: found.next)
+        case .assemble(var assembling):
+            let cells = cluster[index].disk.records.cells
+            cells.fill(&assembling)
+            if state.plane.readAwaits(assembling.readToken) {
+                state.cells.copy(assembling, from: cells)
+            }
+            result = assembling.result(isRead: true)
         case .load(var loading):
             let records = loading.sift().flatMap(\.records)
             cluster[index].disk.ingest(records)

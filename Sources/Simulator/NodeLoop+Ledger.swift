@@ -14,13 +14,14 @@ extension NodeLoop {
     func note(_ effects: [ShardEffect], writes: Int) {
         var stores: [(key: ObjectKey, object: Object)] = []
         for case .write(let change) in effects {
+            guard !state.cells.apply(change) else { continue }
             // In their order: one event may purge a key and then store it again.
             if case .delete(.objects, let name) = change { notePurged(name) }
             guard case .put(.objects, let name, let record) = change else { continue }
             cluster.mix(record)
             do {
                 guard let key = try RecordKey.parseHead(name) else { continue }
-                let object = try Object(decoding: record)
+                let object = try Object(decoding: state.cells.whole(record, named: name))
                 stores.append((key, object))
                 cluster.observer?(.stored(node: index, key, object))
                 guard cluster.trace.topics.contains(.storage) else { continue }
@@ -63,6 +64,7 @@ extension NodeLoop {
     private func noteDropped(_ effects: [ShardEffect]) {
         for case .write(let change) in effects {
             if case .deleteRange(.objects, let start, _) = change {
+                guard !CellRecords.isOfCells(range: start) else { continue }
                 let partitioning = state.topology.partitioning
                 let partition = partitioning.partition(of: RecordKey.position(of: start))
                 cluster.observer?(.dropped(node: index, partitioning.positions(of: partition)))

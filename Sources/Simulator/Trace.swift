@@ -97,6 +97,9 @@ struct Trace {
         case .lock(let id, let key, let isExclusive, _, _):
             keys[id] = key.bytes
             return "lock \(Text.show(key.bytes))" + (isExclusive ? ", exclusively" : "")
+        case .cellsWanted(let id, let key, _):
+            keys[id] = key.bytes
+            return "cells of \(Text.show(key.bytes))?"
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .wait(let message):
             return "\(message.step) \(Text.show(message.key.bytes)), waiter \(message.waiter)"

@@ -49,7 +49,7 @@ struct RawTable {
     var family: Family? {
         guard let properties else {
             // Only an object's key begins with the hash of what follows.
-            guard let name = firstKey, let key = try? RecordKey.parseHead(name) else { return nil }
+            guard let name = firstKey, let key = RecordKey.owner(of: name) else { return nil }
             return RecordKey.head(of: ObjectKey(key.bytes, in: key.database)) == name
                 ? .objects : nil
         }

@@ -68,6 +68,15 @@ internal import MartletRecords
         failure = unsafe RocksDBStatus(taking: martlet_watch_end())
     }
 
+    mutating func seek(_ key: [UInt8]) {
+        martlet_watch_begin()
+        unsafe key.withUnsafeBytes { [iterator = unsafe iterator] key in
+            unsafe rocksdb_iter_seek(
+                iterator, key.baseAddress?.assumingMemoryBound(to: CChar.self), key.count)
+        }
+        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
+    }
+
     /// Throws what made the iterator stop, if it was not the end.
     func checkStatus() throws(StorageError) {
         var status: StatusPointer = nil

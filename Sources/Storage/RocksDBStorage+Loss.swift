@@ -42,7 +42,7 @@ extension RocksDBStorage {
     ) throws(StorageError) -> [UInt8]? {
         var gaps: [(start: [UInt8], end: [UInt8])] = []
         _ = try scanReadable(
-            .objects, from: start, to: end, limits: .unlimited,
+            .objects, from: start, to: end, limits: .everyRecord,
             skipped: { last, next, _ in gaps.append((last, next ?? end)) }, visit: { _, _ in true })
         guard !gaps.isEmpty else { return nil }
         for gap in gaps {

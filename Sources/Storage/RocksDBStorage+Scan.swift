@@ -12,7 +12,13 @@ extension RocksDBStorage {
         var entries = 0
         var bytes = 0
         var goesOn = true
+        let skipsCells = family == .objects && limits.cells != .visited
         while iterator.isValid {
+            if skipsCells, let head = iterator.withEntry({ key, _ in RecordKey.head(ofCell: key) })
+            {
+                iterator.seek(RecordKey.allCells(ofHead: head).to)
+                continue
+            }
             guard goesOn, entries < limits.entriesMax, bytes < limits.bytesMax else {
                 return .more(next: iterator.key)
             }

@@ -65,6 +65,8 @@ extension StorageEngine {
         while true {
             let keys = try readableKeys(family, from: from, to: end, countMax: countMax)
             for key in keys {
+                let isCell = family == .objects && RecordKey.head(ofCell: key.span) != nil
+                if isCell, left.cells != .visited { continue }
                 guard !left.isSpent else { return .more(next: key) }
                 guard let value = try readable(key, from: family) else { continue }
                 left.spend(key.count + value.count)
@@ -92,7 +94,7 @@ extension StorageEngine {
         // tree would lack it for ever, and no comparison of keys would miss it.
         var found: [UInt8]?
         // Where this fails, too, the key is lost here.
-        _ = try? scan(family, from: key, to: key + [0], limits: .unlimited) { _, value in
+        _ = try? scan(family, from: key, to: key + [0], limits: .everyRecord) { _, value in
             found = unsafe value.withUnsafeBufferPointer { unsafe Array($0) }
             return true
         }

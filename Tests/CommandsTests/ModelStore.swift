@@ -48,7 +48,8 @@ struct ModelStore {
         var object = objects.removeValue(forKey: request.key) ?? Object()
         let outcome = request.operation.evaluate(
             EvaluationInput(
-                object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax, randomSeed: requestCount))
+                object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax,
+                collectionSizeMax: Self.valueSizeMax, randomSeed: requestCount))
         if let mutation = outcome.mutation {
             let actor = Actor(rawValue: 1 << 48)
             let dot = Dot(actor: actor, counter: object.context.highestCounter(of: actor) + 1)

@@ -58,11 +58,11 @@ import Testing
     @Test mutating func `a full collection takes overwrites and removals, and nothing more`() {
         let large = String(repeating: "x", count: ModelStore.valueSizeMax - 200)
         #expect(store.run(line: "HSET k a \(large)") == .integer(1))
-        #expect("\(store.run(line: "HSET k b 1"))".contains("value-max"))
+        #expect("\(store.run(line: "HSET k b 1"))".contains("collection-max"))
         #expect(store.run(line: "HSET k a \(large)") == .integer(0))
         #expect(store.run(line: "HDEL k a") == .integer(1))
         let members = (0..<ModelStore.valueSizeMax / 100).map { Array("\($0)".utf8) }
-        #expect("\(restore(.set(members)))".contains("value-max"))
+        #expect("\(restore(.set(members)))".contains("collection-max"))
         #expect(store.value("k") == nil)
     }
 

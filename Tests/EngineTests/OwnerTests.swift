@@ -84,7 +84,7 @@ import Testing
 
     /// Brings the key into memory, which the disk does not have.
     private mutating func load() throws -> CacheHandle {
-        _ = store.load(key, cells: .headOnly, for: LoadWaiter(token: token, sinceNs: 0), &context)
+        _ = store.load(key, for: LoadWaiter(token: token, sinceNs: 0), &context)
         guard case .read(_, let read, _, _) = context.effects.popLast(),
             case .loaded(let handle) = store.finishLoad(read.number, .value(nil), &context)?.outcome
         else { throw Failure.unexpected }
@@ -190,7 +190,8 @@ import Testing
         var receiver = HandoffReceiver()
         let handle = try load()
         let entries = [HandoffEntry(key: PeerKey(key), record: record)]
-        let handoff = IncomingHandoff(link: LinkID(rawValue: 7), id: 9, entries: entries)
+        let handoff = IncomingHandoff(
+            link: LinkID(rawValue: 7), node: NodeNumber(rawValue: 2), id: 9, entries: entries)
         receiver.serve(handoff, &store, &context)
         #expect(store.copy(of: handle).encoded() == record)
         #expect(holdsOfAnswers == [Hold(batch: 1, isDurable: true)])

@@ -120,7 +120,7 @@ import Testing
         ] as [(Object, Object, UInt64, Object)] {
             let key = ObjectKey(Array("k\(context.effects.count)".utf8))
             let waiter = LoadWaiter(token: WaiterToken(owner: .maintenance, number: 1), sinceNs: 0)
-            _ = store.load(key, cells: .headOnly, for: waiter, &context)
+            _ = store.load(key, for: waiter, &context)
             var values = InlineFirst<[UInt8]?>()
             values.append(held.encoded())
             guard case .read(_, let token, _, _) = context.effects.last,

@@ -38,7 +38,7 @@ import Testing
     private mutating func wait(_ number: UInt64, awaitsRepair: Bool = false) -> UInt64? {
         let token = WaiterToken(owner: number == 2 ? .maintenance : .coordination, number: number)
         let waiter = LoadWaiter(token: token, awaitsRepair: awaitsRepair, sinceNs: 0)
-        return store.load(key, cells: .headOnly, for: waiter, &context)
+        return store.load(key, for: waiter, &context)
     }
 
     @Test mutating func `one read serves all waiters in order, within a shared bound`() {

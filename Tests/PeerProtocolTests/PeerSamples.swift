@@ -49,6 +49,7 @@ enum PeerSamples {
         .tree(id: 25, .records(position: 7, from: [1, 2])),
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
+        .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
         .lock(id: 27, key: key, isExclusive: true, fingerprint: .max, patienceMs: 1000),
         .unlock(27, key),
         .wait(WaitMessage(.renew, waiter: .max, key: key, wantsSortedSet: true, sinceMs: 28)),

@@ -170,6 +170,8 @@ public final class MemoryStorage: StorageEngine {
             let key = table.keys[index]
             let value = table.values[index]
             if let end, !key.lexicographicallyPrecedes(end) { break }
+            let isCell = family == .objects && RecordKey.head(ofCell: key.span) != nil
+            if isCell, limits.cells != .visited { continue }
             guard goesOn, entries < limits.entriesMax, bytes < limits.bytesMax else {
                 return .more(next: key)
             }

@@ -172,7 +172,9 @@ enum HashCommands {
     ) -> CommandImplementation.KeyParser {
         { _ in
             KeyOperation(.read) { input throws(CommandFailure) in
-                Outcome(reply(try input.hash()?.allFields() ?? []))
+                let hash = try input.hash() ?? .empty
+                try input.checkReply(elements: hash.count)
+                return Outcome(reply(hash.allFields()))
             }
         }
     }

@@ -116,7 +116,7 @@ enum DumpCommands {
         guard timeToLive >= 0 else {
             throw CommandFailure("ERR Invalid TTL value, must be >= 0")
         }
-        let value = try Value(payload: request.payload, sizeMax: input.valueSizeMax)
+        let value = try input.value(ofPayload: request.payload)
         guard timeToLive > 0 else {
             return Outcome(.ok, input.replacement(by: value, expiryMs: nil))
         }

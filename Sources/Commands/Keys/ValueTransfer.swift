@@ -134,7 +134,7 @@ enum ValueTransfer {
             .readModifyWrite, payloadSize: payload.count, workload: .restores(payload.count)
         ) { input throws(CommandFailure) in
             guard replaces || !input.exists else { return Outcome(.null) }
-            let value = try Value(payload: payload, sizeMax: input.valueSizeMax)
+            let value = try input.value(ofPayload: payload)
             return Outcome(.ok, input.replacement(by: value, expiryMs: expiryMs))
         }
     }
@@ -152,6 +152,11 @@ extension Operation {
 }
 
 extension EvaluationInput {
+    /// Decodes a `DUMP` payload within the limit of its type. Only a string's begins with 0.
+    func value(ofPayload payload: [UInt8]) throws(CommandFailure) -> Value {
+        try Value(payload: payload, sizeMax: payload.first == 0 ? valueSizeMax : collectionSizeMax)
+    }
+
     /// The write that replaces the key by `value`, of which nothing may be left by now.
     func replacement(by value: Value, expiryMs: UInt64?) -> Mutation? {
         let value = value.live(nowMs: nowMs)

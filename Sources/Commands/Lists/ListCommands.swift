@@ -80,6 +80,7 @@ enum ListCommands {
             }
             let indices = end.indices(count ?? 1, of: list)
             guard !indices.isEmpty else { return Outcome(.array([])) }
+            try input.checkReply(elements: indices.count)
             var elements = list.elements(in: indices).map { Reply.bulk($0) }
             if end == .right { elements.reverse() }
             return Outcome(

@@ -66,8 +66,9 @@ enum ListIndexCommands {
         let range = try IndexRange(arguments, at: 2)
         return KeyOperation(.read) { input throws(CommandFailure) in
             let list = try input.list() ?? .empty
-            let elements = list.elements(in: range.indices(count: list.count))
-            return Outcome(.array(elements.map { .bulk($0) }))
+            let indices = range.indices(count: list.count)
+            try input.checkReply(elements: indices.count)
+            return Outcome(.array(list.elements(in: indices).map { .bulk($0) }))
         }
     }
 

@@ -64,7 +64,8 @@ enum ListSearchCommands {
             default: throw .syntax
             }
         }
-        return KeyOperation(.read) { [rank, count, lengthMax] input throws(CommandFailure) in
+        return KeyOperation(.read, traits: .searchesCollection) {
+            [rank, count, lengthMax] input throws(CommandFailure) in
             let found = search(
                 try input.list() ?? .empty, for: element, from: rank > 0 ? .left : .right,
                 skipping: abs(rank) - 1, countMax: count == 0 ? .max : count ?? 1,
@@ -91,7 +92,9 @@ enum ListSearchCommands {
         let isAfter = arguments.keyword(2) == "after"
         guard isAfter || arguments.keyword(2) == "before" else { throw .syntax }
         let (pivot, element) = (arguments.argument(3), arguments.argument(4))
-        return KeyOperation(.readModifyWrite, payloadSize: element.count) {
+        return KeyOperation(
+            .readModifyWrite, payloadSize: element.count, traits: .searchesCollection
+        ) {
             input throws(CommandFailure) in
             guard let list = try input.list() else { return Outcome(.integer(0)) }
             guard let index = search(list, for: pivot, from: .left, countMax: 1).first else {
@@ -104,7 +107,8 @@ enum ListSearchCommands {
 
     private static func remove(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let (count, element) = (try arguments.requiredInteger(2), arguments.argument(3))
-        return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
+        return KeyOperation(.readModifyWrite, traits: .searchesCollection) {
+            input throws(CommandFailure) in
             var found = search(
                 try input.list() ?? .empty, for: element, from: count < 0 ? .right : .left,
                 countMax: count == 0 ? .max : Int(clamping: count.magnitude))

@@ -130,7 +130,9 @@ enum SetCommands {
 
     private static func members(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read) { input throws(CommandFailure) in
-            Outcome(.set((try input.set()?.allMembers() ?? []).map { .bulk($0) }))
+            let set = try input.set() ?? .empty
+            try input.checkReply(elements: set.count)
+            return Outcome(.set(set.allMembers().map { .bulk($0) }))
         }
     }
 

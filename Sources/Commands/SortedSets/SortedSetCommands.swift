@@ -137,6 +137,7 @@ enum SortedSetCommands {
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             let set = try input.sortedSet() ?? .empty
             let taken = min(count ?? 1, set.count)
+            try input.checkReply(elements: taken)
             var members = set.members(in: highest ? set.count - taken..<set.count : 0..<taken)
             if highest { members.reverse() }
             // Without a count the pair is flat in RESP3 too.

@@ -125,10 +125,14 @@ struct SortedSetQuery: Sendable {
     }
 
     func members(of set: SortedSetView) -> [ScoredMember] {
-        guard offset >= 0 else { return [] }
+        isReversed ? set.members(in: ranks(in: set)).reversed() : set.members(in: ranks(in: set))
+    }
+
+    func ranks(in set: SortedSetView) -> Range<Int> {
+        guard offset >= 0 else { return 0..<0 }
         let ranks = range.ranks(in: set, isReversed: isReversed)
         let count = limit < 0 ? ranks.count : limit
-        guard isReversed else { return set.members(in: ranks.dropFirst(offset).prefix(count)) }
-        return set.members(in: ranks.dropLast(offset).suffix(count)).reversed()
+        return isReversed
+            ? ranks.dropLast(offset).suffix(count) : ranks.dropFirst(offset).prefix(count)
     }
 }

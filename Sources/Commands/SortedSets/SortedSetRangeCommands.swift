@@ -98,7 +98,11 @@ enum SortedSetRangeCommands {
         .key { arguments throws(CommandFailure) in
             let query = try SortedSetQuery(arguments, form: form, isForStore: isForStore)
             return KeyOperation(.read) { input throws(CommandFailure) in
-                let members = query.members(of: try input.sortedSet() ?? .empty)
+                let set = try input.sortedSet() ?? .empty
+                if !isForStore, set.count > 1024 {
+                    try input.checkReply(elements: query.ranks(in: set).count)
+                }
+                let members = query.members(of: set)
                 return Outcome(Reply(members, withScores: query.withScores || isForStore))
             }
         }

@@ -26,6 +26,9 @@ struct Coordination: Sendable {
         case keepHint(
             ObjectKey, record: [UInt8], target: NodeNumber,
             write: (id: UInt64, wantsDurability: Bool)?)
+        case missedWrite(ObjectKey, target: NodeNumber)
+        /// A replica's copy could not be completed.
+        case copyFailed(read: UInt64, NodeNumber)
         case ownHintStored(write: UInt64, isDurable: Bool)
         case ownHintRefused(write: UInt64)
         case loadHints(ObjectKey, load: UInt64)
@@ -138,8 +141,7 @@ struct Coordination: Sendable {
             noteRead(id, .same, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
         case .differs(let id, let record):
-            mergeCopy(record, of: id, from: node, &store, &context)
-            noteLockResponse(id, from: node, &store, &context)
+            mergeCopy(record, of: id, from: node, fetches: 0, &store, &context)
         case .wrote(let id, _) where FlightKind(of: id) == .read:
             noteRead(id, .repaired, from: node, &store, &context)
         case .wrote(let id, let isDurable):
@@ -160,7 +162,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff, .wait,
+            .handoff, .wait, .cellsWanted,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
@@ -213,6 +215,9 @@ struct Coordination: Sendable {
                     isLocalWrite: true)
             }
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
+        case .missedWrite(let key, let target):
+            store.hints.noteMissedWrite(of: key, by: target, &context)
+        case .copyFailed(let id, let node): noteFailure(of: id, at: node, nil, &store, &context)
         case .ownHintStored(let id, let isDurable):
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
         case .ownHintRefused(let id): failWrite(id, at: context.routing.node, &store, &context)

@@ -15,12 +15,26 @@ extension DataPlane {
         guard token.family == .objects else {
             return store.hints.finishLoad(token.number, outcome, &context)
         }
+        if let (key, cellCount) = store.beginAssembly(token.number, outcome, &context) {
+            return coordination.noteAssembly(of: key, cellCount: cellCount, &context)
+        }
         // Nil if every waiter was cancelled.
         guard let report = store.finishLoad(token.number, outcome, &context) else { return }
         var isTypical = true
         // Large records queue behind each other, so their latency is not typical.
         if case .loaded = report.outcome { isTypical = outcome.size < context.work.bounds.workMin }
         if isTypical { coordination.noteLoad(sinceNs: report.sinceNs, context.now) }
+        finishLoad(report)
+    }
+
+    mutating func finishBulk(_ result: BulkResult) {
+        guard case .assembled(let token, let outcome) = result else {
+            return maintenance.finishBulk(result, &store, &context)
+        }
+        if let report = store.finishAssembly(token, outcome, &context) { finishLoad(report) }
+    }
+
+    private mutating func finishLoad(_ report: LoadResult) {
         deliver(report)
         if case .failed(.unreadable) = report.outcome {
             let deadlineNs = coordination.firstDeadlineNs(
@@ -55,6 +69,9 @@ extension DataPlane {
 
     mutating func deliverReports() {
         while let report = store.reports.take(&context) { deliver(report) }
+        while let source = store.cellWaiters.wanted.take(&context) {
+            maintenance.fetchCells(from: source, &store, &context)
+        }
         while let key = store.changedKeys.take(&context) {
             blocking.noteChange(of: key, &store, &context)
         }

@@ -54,7 +54,8 @@ extension DataPlane {
         maintenance.interrupt(change, &store, &context)
         coordination.interrupt(change, &store, &context)
         cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
-        cancel(store.loads.cancel(at: change.concerns) { _ in true }, isFlush: change.isFlush)
+        cancel(store.loads.cancel(at: change.concerns), isFlush: change.isFlush)
+        cancel(store.cellWaiters.cancel(at: change.concerns), isFlush: false)
     }
 
     private mutating func cancel(_ waiters: [LoadWaiter], isFlush: Bool) {

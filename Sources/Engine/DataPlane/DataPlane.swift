@@ -49,7 +49,7 @@ public struct DataPlane: Sendable {
         case .read(let token, let outcome): finishRead(token, outcome)
         case .scanned(let token, let outcome):
             maintenance.finishScan(token, outcome, &store, &context)
-        case .bulkDone(let result): maintenance.finishBulk(result, &store, &context)
+        case .bulkDone(let result): finishBulk(result)
         case .written(let batch):
             context.batches.noteWritten(batch)
             store.noteWritten(batch)
@@ -90,6 +90,7 @@ public struct DataPlane: Sendable {
         case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):
             context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
+        case .collectionLimitChanged(let sizeMax): context.settings.collectionSizeMax = sizeMax
         case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
         case .expiryFound(let key): maintenance.expire(key, &store, &context)

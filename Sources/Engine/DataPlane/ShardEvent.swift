@@ -48,6 +48,7 @@ public enum ShardEvent: Sendable {
     /// This node's wall clock has entered or left the allowed drift.
     case clockJudged(ClockJudgement)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
+    case collectionLimitChanged(sizeMax: Int)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionRequested(ObjectKey, token: UInt64, timeoutMs: UInt64)

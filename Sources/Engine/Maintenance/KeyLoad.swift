@@ -21,9 +21,12 @@ struct KeyLoad {
         _ key: ObjectKey, task: UInt64, awaitsRepair: Bool = false, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        let waiter = LoadWaiter(
-            token: WaiterToken(owner: .maintenance, number: task), awaitsRepair: awaitsRepair,
-            sinceNs: context.now.monotonicNs)
-        return store.load(key, cells: .headOnly, for: waiter, &context) != nil
+        var waiter = waiter(for: task, context.now)
+        waiter.awaitsRepair = awaitsRepair
+        return store.load(key, for: waiter, &context) != nil
+    }
+
+    static func waiter(for task: UInt64, _ now: Now) -> LoadWaiter {
+        LoadWaiter(token: WaiterToken(owner: .maintenance, number: task), sinceNs: now.monotonicNs)
     }
 }

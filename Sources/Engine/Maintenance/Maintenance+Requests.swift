@@ -47,7 +47,7 @@ extension Maintenance {
             guard let first = entries.first, context.accepts(header, about: ObjectKey(first.key)),
                 !context.routing.isSplit(since: header)
             else { return context.refuse(id, .epoch, link) }
-            let handoff = IncomingHandoff(link: link, id: id, entries: entries)
+            let handoff = IncomingHandoff(link: link, node: node, id: id, entries: entries)
             return handoffReceiver.serve(handoff, &store, &context)
         }
         if case .hintsWanted(let id, let key) = message {

@@ -19,6 +19,7 @@ struct Maintenance: Sendable {
     var purgeCatchUp = PurgeCatchUp()
     var verification = Verification()
     var corruptionRepair = CorruptionRepair()
+    var cellFetches = CellFetches()
 
     /// When work that waits for the pacer may continue; .max if none does.
     @inline(__always) var wakeNs: UInt64 {
@@ -40,6 +41,7 @@ struct Maintenance: Sendable {
         purgeCatchUp.handle(event, &store, &context)
         verification.handle(event, &store, &context)
         corruptionRepair.handle(event, &store, &context)
+        cellFetches.handle(event, &store, &context)
     }
 
     /// Passes a response or a load to the job that chose its ID.
@@ -55,6 +57,7 @@ struct Maintenance: Sendable {
         case .past: purgeCatchUp.handle(event, &store, &context)
         case .watermark: verification.handle(event, &store, &context)
         case .rescue: corruptionRepair.handle(event, &store, &context)
+        case .cells: cellFetches.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.
             guard case .loaded = event else { return hintedHandoff.handle(event, &store, &context) }
@@ -209,6 +212,10 @@ struct Maintenance: Sendable {
         _ key: ObjectKey, until deadlineNs: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) { corruptionRepair.begin(key, until: deadlineNs, &store, &context) }
+
+    mutating func fetchCells(
+        from source: CellSource, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) { cellFetches.begin(source, &store, &context) }
 
     mutating func resume(
         _ token: WaiterToken, _ handle: CacheHandle, _ store: inout ReplicaStore,

@@ -123,7 +123,7 @@ struct ChangeFilter: Sendable {
     mutating func noteArrival(of object: Object, at own: Object, in partition: PartitionID) {
         // Another partition is being compared.
         guard let watermarkMs = watches[partition]?.comparedMs else { return }
-        let isLate = object.containsEvent {
+        let isLate = object.containsEvent(beyond: own) {
             $0.stamp.wallMs <= watermarkMs && !own.context.contains($0.dot)
         }
         if isLate { watches[partition]?.hasLateArrival = true }

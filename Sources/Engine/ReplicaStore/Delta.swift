@@ -1,6 +1,7 @@
+internal import MartletCausality
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
-internal import MartletRecords
 
 /// A command's change to an object.
 enum ObjectMutation {
@@ -44,17 +45,31 @@ struct Delta {
     var head: Object
     /// The encoding of `head`, if known: stored as it is when the merge results in `head`.
     var headRecord: [UInt8]?
-}
+    var change = ObjectChange.other
+    /// Of the sender's object, if `head` was completed from a patch.
+    private var patchFingerprint: UInt64?
 
-/// The records of a key that a caller needs in memory. Every key has a head.
-enum CellSelection {
-    case headOnly
-
-    func recordNames(of key: ObjectKey) -> InlineFirst<[UInt8]> {
-        var names = InlineFirst<[UInt8]>()
-        switch self {
-        case .headOnly: names.append(RecordKey.head(of: key))
-        }
-        return names
+    init(head: Object, headRecord: [UInt8]?) {
+        self.head = head
+        self.headRecord = headRecord
     }
+
+    /// Nil if `own` is too far behind.
+    init?(_ patch: ObjectPatch, completedWith own: Object) {
+        var own = own
+        if injected(.appliesPatchesOutOfOrder) {
+            for entry in patch.base?.entries ?? InlineFirst() {
+                for counter in 1...entry.counter {
+                    own.note(Dot(actor: entry.actor, counter: counter))
+                }
+            }
+        }
+        guard let completion = patch.completed(with: own) else { return nil }
+        head = completion.object
+        change = completion.scope.map(ObjectChange.patch) ?? .other
+        patchFingerprint = patch.head.fingerprint
+    }
+
+    /// Of the sender's object.
+    var fingerprint: UInt64 { patchFingerprint ?? head.fingerprint }
 }

@@ -43,6 +43,9 @@ struct LoadQueue: Sendable {
     private struct Load: Sendable {
         let key: ObjectKey
         var waiters: [LoadWaiter] = []
+        /// Of the cell records that are being read. Such a load outlives its waiters: a collection
+        /// that takes longer to read than they wait would otherwise never be loaded.
+        var generation: UInt64?
     }
 
     /// Looked up, or iterated in sorted order.
@@ -70,11 +73,19 @@ struct LoadQueue: Sendable {
 
     func waiters(of load: UInt64) -> [LoadWaiter] { loads[load]?.waiters ?? [] }
 
+    func key(of load: UInt64) -> ObjectKey? { loads[load]?.key }
+
+    func generation(of load: UInt64) -> UInt64? { loads[load]?.generation }
+
+    mutating func noteAssembly(_ load: UInt64, generation: UInt64) {
+        loads[load]?.generation = generation
+    }
+
     /// Ends a load; nil if all its waiters were cancelled.
     mutating func take(_ number: UInt64) -> (key: ObjectKey, waiters: [LoadWaiter])? {
         guard let load = loads.removeValue(forKey: number) else { return nil }
         numbers[load.key] = nil
-        invariant(!load.waiters.isEmpty, "a load has no waiter")
+        invariant(!load.waiters.isEmpty || load.generation != nil, "a load has no waiter")
         forget(load.waiters)
         return (load.key, load.waiters)
     }
@@ -92,18 +103,18 @@ struct LoadQueue: Sendable {
     {
         let all = waiters(of: number)
         let cancelled = all.filter { isCancelled($0.token) }
-        guard cancelled.count < all.count else { return take(number)?.waiters ?? [] }
+        guard cancelled.count < all.count || generation(of: number) != nil else {
+            return take(number)?.waiters ?? []
+        }
         loads[number]?.waiters = all.filter { !isCancelled($0.token) }
         forget(cancelled)
         return cancelled
     }
 
-    /// Takes such waiters for keys at such positions, oldest load first.
-    mutating func cancel(
-        at isConcerned: (Position) -> Bool, where isCancelled: (WaiterToken) -> Bool
-    ) -> [LoadWaiter] {
+    /// Ends the loads at such positions and returns their waiters, oldest load first.
+    mutating func cancel(at isConcerned: (Position) -> Bool) -> [LoadWaiter] {
         loads.sorted { $0.key < $1.key }.filter { isConcerned(Position(of: $0.value.key.bytes)) }
-            .flatMap { cancel($0.key, where: isCancelled) }
+            .flatMap { take($0.key)?.waiters ?? [] }
     }
 
     /// Takes the waiters of repairs at such positions. The caller abandons those repairs.

@@ -102,9 +102,12 @@ struct ObjectCache {
     }
 
     /// Inserts a key that is not cached.
-    mutating func insert(_ key: ObjectKey, _ object: Object, writtenBatch: UInt64) -> CacheHandle {
+    mutating func insert(
+        _ key: ObjectKey, _ object: Object, spill: Spill? = nil, writtenBatch: UInt64
+    ) -> CacheHandle {
         var cached = CacheEntry(key: key, object: object)
-        cached.size = Int32(clamping: Self.size(of: key, object))
+        cached.spill = spill
+        cached.size = Self.size(of: &cached, bytesMax: bytesMax)
         evict(writtenBatch: writtenBatch, toFit: Int(cached.size))
         bytes += Int(cached.size)
         count += 1
@@ -135,10 +138,10 @@ struct ObjectCache {
     /// Accounts for a changed object, whose store is not written yet.
     mutating func resize(_ handle: CacheHandle, writtenBatch: UInt64) {
         let index = handle.index
-        var mustMove = false
+        var (mustMove, bytesMax) = (false, bytesMax)
         bytes += look(index) { cached in
             let before = Int(cached.size)
-            cached.size = Int32(clamping: Self.size(of: cached.key, cached.object))
+            cached.size = Self.size(of: &cached, bytesMax: bytesMax)
             mustMove = (cached.size >= Self.largeMin) != (cached.largePlace >= 0)
             return Int(cached.size) - before
         }
@@ -211,10 +214,16 @@ struct ObjectCache {
         }
     }
 
-    private static func size(of key: ObjectKey, _ object: Object) -> Int {
-        overhead + key.bytes.count + object.payloadSize + 16 * (object.context.actorCount - 1)
-            + MemoryLayout<Entry>.stride * (object.entries.count - 1)
-            + MemoryLayout<CounterMark>.stride * object.covered.count
+    /// A large collection counts at most a quarter of the cache. Otherwise one that outgrows the
+    /// cache would be loaded again for every command.
+    private static func size(of entry: inout CacheEntry, bytesMax: Int) -> Int32 {
+        let size =
+            overhead + entry.key.bytes.count + entry.object.memorySize
+            + 16 * (entry.object.context.actorCount - 1)
+            + MemoryLayout<Entry>.stride * (entry.object.entries.count - 1)
+            + MemoryLayout<CounterMark>.stride * entry.object.covered.count
+        guard let journalSize = entry.spill?.journalSize else { return Int32(clamping: size) }
+        return Int32(clamping: min(size + journalSize, max(bytesMax / 4, overhead)))
     }
 
     private func home(of position: Position) -> Int {
@@ -342,6 +351,8 @@ struct CacheEntry {
     var pins: Int32 = 0
     /// The object before its first change since `retainSnapshot`.
     var snapshot: ObjectSnapshot?
+    /// Nil unless the object is stored with a record for each cell.
+    var spill: Spill?
     var wantsSnapshot = false
     var isWatched = false
     /// Whether a merge has left an entry of another node since the watch began.

@@ -15,16 +15,16 @@ extension ReplicaStore {
     ///
     /// - Parameter source: whose share of disk reads it uses; nil for the node's own.
     mutating func load(
-        _ key: ObjectKey, cells: CellSelection, for waiter: LoadWaiter,
+        _ key: ObjectKey, for waiter: LoadWaiter,
         from source: RequestSource? = nil, _ context: inout ShardContext
     ) -> UInt64? {
         guard hasRoomToWait(&context), !context.routing.isStreaming(key) else { return nil }
         let (load, isNew) = loads.append(waiter, for: key)
         if isNew {
+            var names = InlineFirst<[UInt8]>()
+            names.append(RecordKey.head(of: key))
             context.effects.append(
-                .read(
-                    cells.recordNames(of: key), ReadToken(.objects, load), for: source, after: .none
-                ))
+                .read(names, ReadToken(.objects, load), for: source, after: .none))
         }
         return load
     }
@@ -45,18 +45,48 @@ extension ReplicaStore {
         return !isFull
     }
 
+    /// If a read has found an outline, has a worker read its cells, and returns the key and the
+    /// number of cells. The load then ends with `finishAssembly`.
+    @inline(__always)
+    mutating func beginAssembly(
+        _ token: UInt64, _ outcome: ReadOutcome, _ context: inout ShardContext
+    ) -> (key: ObjectKey, cellCount: Int)? {
+        guard case .values(let values) = outcome, let bytes = values.first ?? nil,
+            Object.isOutline(record: bytes.span), let key = loads.key(of: token),
+            let outline = try? Object(head: bytes), let generation = outline.cellGeneration,
+            let work = Assembling(head: RecordKey.head(of: key), bytes, token: token)
+        else { return nil }
+        loads.noteAssembly(token, generation: generation)
+        context.effects.append(.bulk(.assemble(work), after: .none))
+        return (key, outline.cellCount)
+    }
+
+    mutating func finishAssembly(
+        _ token: UInt64, _ outcome: AssemblyOutcome, _ context: inout ShardContext
+    ) -> LoadResult? {
+        switch outcome {
+        case .whole(let object):
+            finishLoad(token, .value(nil), assembled: object, &context)
+        case .unreadable: finishLoad(token, .unreadable, &context)
+        case .overloaded: finishLoad(token, .overloaded, &context)
+        }
+    }
+
     /// Handles the result of a read. Returns nil if every waiter was cancelled.
     mutating func finishLoad(
-        _ token: UInt64, _ outcome: ReadOutcome, _ context: inout ShardContext
+        _ token: UInt64, _ outcome: ReadOutcome, assembled: Object? = nil,
+        _ context: inout ShardContext
     ) -> LoadResult? {
+        let generation = assembled == nil ? nil : loads.generation(of: token)
         guard let (key, waiting) = loads.take(token) else { return nil }
-        let sinceNs = waiting[0].sinceNs
+        let sinceNs = waiting.first?.sinceNs ?? .max
         // A read may succeed after one has failed, but the repair would overwrite what followed.
         if loads.awaitingRepair.contains(where: { $0.key == key }) {
             return holdForRepair(key, waiting, &context)
         }
         var object = Object()
         var digest = KeyMark.none
+        var spill: Spill?
         let isStale = vnodes.isStale(token, of: context.routing.partition(of: key))
         switch isStale ? .value(nil) : outcome {
         case .unreadable: return holdForRepair(key, waiting, &context)
@@ -65,19 +95,26 @@ extension ReplicaStore {
             return LoadResult(
                 key: key, outcome: .failed(.refused), waiters: waiting, sinceNs: sinceNs)
         case .values(let values):
-            guard let bytes = values.first ?? nil else { break }
-            guard let decoded = try? Object(decoding: bytes) else {
-                if injected(.takesCorruptForAbsent) { break }
-                return holdForRepair(key, waiting, &context)
+            if let assembled, let generation, !isStale {
+                object = assembled
+                let prefix = RecordKey.cells(
+                    ofHead: RecordKey.head(of: key), generation: generation)
+                spill = Spill(object, generation: generation, prefix: prefix)
+            } else {
+                guard let bytes = values.first ?? nil else { break }
+                guard let decoded = try? Object(decoding: bytes) else {
+                    if injected(.takesCorruptForAbsent) { break }
+                    return holdForRepair(key, waiting, &context)
+                }
+                object = decoded
             }
-            object = decoded
             digest = Self.digest(of: object, at: key.position)
             // Earlier releases left flushed entries behind if they stopped during a flush.
             if context.routing.flushStamp > .zero {
                 object.dropEntries(upTo: context.routing.flushStamp)
             }
         }
-        let handle = cache.insert(key, object, writtenBatch: evictableBatch(&context))
+        let handle = cache.insert(key, object, spill: spill, writtenBatch: evictableBatch(&context))
         // What was read may be written and not yet durable.
         let written = context.batches.written
         cache.look(handle) { entry in
@@ -110,7 +147,7 @@ extension ReplicaStore {
         }
         return LoadResult(
             key: key, outcome: .failed(.unreadable), waiters: waiters.filter { !$0.awaitsRepair },
-            sinceNs: waiters[0].sinceNs)
+            sinceNs: waiters.first?.sinceNs ?? .max)
     }
 
     func waitersAwaitingRepair(of key: ObjectKey) -> [LoadWaiter] {
@@ -129,6 +166,17 @@ extension ReplicaStore {
         of key: ObjectKey, _ object: Object, copies: Int, _ context: inout ShardContext
     ) {
         endRepair(of: key, .failed(.unrepaired(object, copies: copies)), &context)
+    }
+
+    /// Fails the waiters of a repair, except those of background work.
+    mutating func abandonClients(awaitingRepairOf key: ObjectKey, _ context: inout ShardContext) {
+        guard let index = loads.awaitingRepair.firstIndex(where: { $0.key == key }) else {
+            fatalError("the key is not being repaired")
+        }
+        let clients = loads.awaitingRepair[index].waiters.filter { $0.token.owner == .coordination }
+        loads.awaitingRepair[index].waiters.removeAll { $0.token.owner == .coordination }
+        let failure = LoadFailure.unrepaired(Object(), copies: 0)
+        reports.post(LoadResult(key: key, outcome: .failed(failure), waiters: clients), &context)
     }
 
     private mutating func endRepair(

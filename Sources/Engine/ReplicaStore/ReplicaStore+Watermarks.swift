@@ -42,7 +42,7 @@ extension ReplicaStore {
         guard watermarkMs > 0, watermarkMs <= context.now.wallMs else { return }
         let known = withObject(handle) { $0.context }
         if delta.head.forgetEntries(untilMs: watermarkMs, notIn: known) {
-            delta.headRecord = delta.head.encoded()
+            delta = Delta(head: delta.head, headRecord: delta.head.encoded())
         }
     }
 

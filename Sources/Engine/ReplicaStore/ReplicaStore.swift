@@ -15,6 +15,7 @@ internal import MartletRecords
 struct ReplicaStore: Sendable {
     var cache: ObjectCache
     var loads = LoadQueue()
+    var cellWaiters = CellWaiters()
     var scans = RangeScans()
     var purgeCredit = PurgeCredit()
     var dots: DotSource
@@ -58,7 +59,11 @@ struct ReplicaStore: Sendable {
     /// Like `find`, but counts neither a hit nor a miss.
     mutating func peek(_ key: ObjectKey) -> CacheHandle? { cache.find(key) }
 
-    func size(of handle: CacheHandle?) -> Int { handle.map { Int(cache[$0].size) } ?? 0 }
+    /// The size by which a command's work is estimated. Most commands on a large collection touch
+    /// little of it, so it counts only once the pass has used up its budget.
+    func size(of handle: CacheHandle, isPassSpent: Bool) -> Int {
+        cache[handle].spill == nil || isPassSpent ? Int(cache[handle].size) : 0
+    }
 
     /// Reads an object in place.
     @inline(__always)
@@ -108,8 +113,10 @@ struct ReplicaStore: Sendable {
         snapshotBeforeChange(handle)
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
+        var change = ObjectChange.other
         switch mutation {
         case .plain(let plain):
+            change = .event
             dot = nextDot(handle: handle, seen: nil, &context)
             if injected(.setCoversNothing), case .assign(let value, _) = plain {
                 cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
@@ -135,13 +142,13 @@ struct ReplicaStore: Sendable {
         // Replicas get the context unpruned, so that they learn all that the write supersedes.
         let actorsMax = context.settings.contextActorsMax
         let whole = cache.look(handle) {
-            $0.object.context.actorCount > actorsMax ? $0.object.encoded() : nil
+            $0.object.context.actorCount > actorsMax && !$0.object.needsCollections
+                ? $0.object.encoded() : nil
         }
         prune(handle: handle, &context)
-        let record = store(handle: handle, &context)
-        // Encoding a collection costs more by its elements than by its bytes.
-        let isCollection = Object.needsCollections(record: record.span)
-        context.work.noteStored(bytes: isCollection ? Int(cache[handle].size) : record.count)
+        var record = store(handle: handle, change: change, &context)
+        if Object.isOutline(record: record.span) { record = withObject(handle) { $0.encoded() } }
+        context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
     }
 
@@ -172,14 +179,19 @@ struct ReplicaStore: Sendable {
         return dots.next(after: last, seen: seen, context.now, into: &context.effects)
     }
 
-    /// Adds the object to the open batch and returns its record.
+    /// Adds the object to the open batch. Returns its patch if it has one, or else its head record.
     ///
     /// - Parameter given: the encoded object, if known.
     @discardableResult
     private mutating func store(
-        handle: CacheHandle, given: [UInt8]? = nil, _ context: inout ShardContext
+        handle: CacheHandle, given: [UInt8]? = nil, change: ObjectChange = .other,
+        _ context: inout ShardContext
     ) -> [UInt8] {
-        let record = given ?? cache.look(handle) { $0.object.encoded() }
+        let hasCells = cache.look(handle) {
+            ($0.object.needsCollections || $0.spill != nil) && !$0.isFallback
+        }
+        let (head, patch) = hasCells ? storeCells(handle: handle, change, &context) : (nil, nil)
+        let record = head ?? given ?? cache.look(handle) { $0.object.encoded() }
         if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
         let batch = context.batches.open
         let isFallback = cache.look(handle) { entry in
@@ -222,7 +234,7 @@ struct ReplicaStore: Sendable {
         }
         context.effects.append(.write(.put(.objects, key: name, value: record)))
         if !reportedKeys.isEmpty { reportChange(handle: handle, &context) }
-        return record
+        return patch ?? record
     }
 
     @inline(never)
@@ -248,6 +260,7 @@ struct ReplicaStore: Sendable {
     /// Evicts what could not be evicted earlier. Called every tick.
     mutating func evictExcess(_ context: inout ShardContext) {
         cache.settle(writtenBatch: context.batches.written)
+        cellWaiters.tick(nowNs: context.now.monotonicNs)
     }
 
     /// Prunes the causal context to its bound.
@@ -303,20 +316,20 @@ struct ReplicaStore: Sendable {
             return .clock
         }
         let flushStamp = context.routing.flushStamp
-        guard flushStamp > .zero else {
-            return join(delta.head, delta.headRecord, handle: handle, source == .fetched, &context)
+        guard flushStamp > .zero, delta.head.hasEvent(upTo: flushStamp) else {
+            return join(
+                delta.head, delta.headRecord, delta.change, handle: handle, source == .fetched,
+                &context)
         }
         var rest = delta.head
         rest.dropEntries(upTo: flushStamp)
-        let isWhole = rest.eventCount == delta.head.eventCount
-        return join(
-            rest, isWhole ? delta.headRecord : nil, handle: handle, source == .fetched, &context)
+        return join(rest, nil, .other, handle: handle, source == .fetched, &context)
     }
 
     /// Merges an object that has no flushed entries.
     private mutating func join(
-        _ incoming: Object, _ record: [UInt8]?, handle: CacheHandle, _ isFetched: Bool,
-        _ context: inout ShardContext
+        _ incoming: Object, _ record: [UInt8]?, _ change: ObjectChange, handle: CacheHandle,
+        _ isFetched: Bool, _ context: inout ShardContext
     ) -> StoreRefusal? {
         if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs),
             !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
@@ -338,7 +351,7 @@ struct ReplicaStore: Sendable {
         if wasPruned { renewActor(handle: handle, &context) }
         prune(handle: handle, &context)
         let isIncoming = record != nil && cache.look(handle) { $0.object == incoming }
-        store(handle: handle, given: isIncoming ? record : nil, &context)
+        store(handle: handle, given: isIncoming ? record : nil, change: change, &context)
         return nil
     }
 
@@ -386,6 +399,7 @@ struct ReplicaStore: Sendable {
         invalidateTrees(at: key.position)
         renewActor(afterLossOf: handle, &context)
         prune(handle: handle, &context)
+        discardCells(handle: handle, &context)
         store(handle: handle, &context)
         return handle
     }
@@ -407,6 +421,7 @@ struct ReplicaStore: Sendable {
         context.counters.recordsRepaired += 1
         let position = cache[handle].key.position
         trees.each { $0.invalidate(position) }
+        discardCells(handle: handle, &context)
         store(handle: handle, &context)
     }
 
@@ -423,6 +438,7 @@ struct ReplicaStore: Sendable {
     /// Deletes the record in `handle`, and returns the latest epoch of this node that it had.
     mutating func remove(handle: CacheHandle, _ context: inout ShardContext) -> UInt64 {
         if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
+        if let spill = cache.look(handle, { $0.spill.take() }) { deleteCells(of: spill, &context) }
         let batch = context.batches.open
         let (key, held, actor) = cache.look(handle) {
             $0.purge(in: batch, by: context.settings.node)

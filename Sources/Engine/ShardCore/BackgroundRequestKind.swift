@@ -19,6 +19,8 @@ enum BackgroundRequestKind: UInt32, Sendable {
     case past = 0xFFFF_FFF9
     /// Streaming a partition.
     case stream = 0xFFFF_FFF8
+    /// Fetching the cells of a large collection.
+    case cells = 0xFFFF_FFF7
 
     /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

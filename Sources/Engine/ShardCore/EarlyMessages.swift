@@ -45,7 +45,7 @@ struct EarlyMessages: Sendable {
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
             else { return false }
-        case .write, .check, .lock, .unlock, .hint:
+        case .write, .check, .lock, .unlock, .hint, .cellsWanted:
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
@@ -92,7 +92,7 @@ extension PeerMessage {
         case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
-            .wait, .execute, .wrote,
+            .wait, .cellsWanted, .execute, .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

@@ -73,6 +73,10 @@ public struct ShardCounters: Sendable, Equatable {
     /// Sent by anti-entropy.
     public var keysRepaired: UInt64 = 0
     public var bytesRepaired: UInt64 = 0
+    /// Requests for the cells of large collections that this replica lacks, and the size of its
+    /// responses to those of others.
+    public var cellFetches: UInt64 = 0
+    public var cellBytesSent: UInt64 = 0
     /// Sent in bulk to new replicas.
     public var keysStreamed: UInt64 = 0
     public var bytesStreamed: UInt64 = 0

@@ -23,6 +23,10 @@ public struct ShardSettings: Sendable {
     public var driftMsMax: UInt64
     /// A value after APPEND, SETRANGE and the like may not be longer.
     public var valueSizeMax: Int
+    /// The same for a collection, where each element counts its length plus about 128.
+    public var collectionSizeMax = 320 << 20
+    /// A collection with more cells gets a record for each.
+    package var inlineCellsMax = 32
     /// Actor epochs from before this, in ms, are not continued.
     public var trustHorizonMs: UInt64
     /// Actor epochs do not exceed this, in ms, until `epochCeilingRaised`.

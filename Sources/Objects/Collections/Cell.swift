@@ -72,22 +72,23 @@ struct Cell: Sendable, Equatable {
     var entries = InlineFirst<CellEntry>()
 
     init(name: [UInt8], type: CollectionType) {
+        self.init(name: name, key: Self.key(of: name.span, in: type))
+    }
+
+    init(name: [UInt8], key: UInt64) {
         self.name = name
-        key = type == .list ? ListPosition.word(0, of: name) ?? 0 : xxh3(name)
+        self.key = key
+    }
+
+    static func key(of name: Span<UInt8>, in type: CollectionType) -> UInt64 {
+        guard type.isOrderedByName else { return xxh3(name) }
+        var key: UInt64 = 0
+        for index in 0..<8 { key = key << 8 | UInt64(index < name.count ? name[index] : 0) }
+        return key
     }
 
     func precedes(_ other: Cell) -> Bool {
         key == other.key ? name.lexicographicallyPrecedes(other.name) : key < other.key
-    }
-
-    /// A collection's digest is the wrapping sum of these. On the wire: never change the mixing.
-    func digest(in type: CollectionType) -> UInt64 {
-        var hash = (type == .list ? xxh3(name) : key) &+ UInt64(type.rawValue)
-        entries.forEach { entry in
-            let salt = entry.dot.fingerprint(salt: entry.stamp.rawValue) &+ UInt64(entry.kind)
-            hash = entry.dot.fingerprint(salt: hash ^ salt)
-        }
-        return hash
     }
 
     /// False if only a TTL is left, which was set concurrently with the field's removal.

@@ -2,14 +2,23 @@ internal import MartletCausality
 internal import MartletEssentials
 
 extension CellTable {
-    /// The join of two inline tables of one type, in linear time.
+    /// What the join of two versions of a cell comes to.
+    private enum JoinedCell {
+        case mine, theirs
+        /// Without entries if nothing is left.
+        case neither(Cell)
+    }
+
+    /// The join of two tables of one type, in time proportional to their difference.
     ///
     /// An entry survives if both sides hold it, or if the side without it has not seen its dot.
     /// This needs every cell of both sides: see docs/internals/collections.md.
     func joined(
         _ context: CausalContext, with other: CellTable, _ otherContext: CausalContext
     ) -> CellTable {
-        if self == other { return self }
+        invariant(outline == nil && other.outline == nil, "an outline was merged")
+        if self == other || otherContext.isEmpty { return self }
+        if context.isEmpty { return other }
         var events: [WriteEvent] = []
         zipSorted(typeEntries, other.typeEntries, by: { $0.dot < $1.dot }) { mine, theirs in
             if let mine, let theirs {
@@ -20,19 +29,79 @@ extension CellTable {
                 events.append(event)
             }
         }
-        var result: [Cell] = []
-        result.reserveCapacity(max(cells.count, other.cells.count))
-        zipSorted(cells, other.cells, by: { $0.precedes($1) }) { mine, theirs in
-            guard var cell = mine ?? theirs else { return }
-            if mine != theirs {
-                cell.entries = Self.join(mine, context, theirs, otherContext)
+        var result =
+            if other.count < count / 8, otherContext.includes(context) {
+                other.joinedCells(otherContext, superseding: self, context)
+            } else if count < other.count / 8, context.includes(otherContext) {
+                joinedCells(context, superseding: other, otherContext)
+            } else {
+                joinedCells(context, with: other, otherContext)
             }
-            if !cell.entries.isEmpty { result.append(cell) }
+        result.setTypeEntries(events)
+        return result
+    }
+
+    private func joinedCells(
+        _ context: CausalContext, with other: CellTable, _ otherContext: CausalContext
+    ) -> CellTable {
+        var (changes, isTheirs) = (PackedItems(), true)
+        cells.forEachDifference(to: other.cells) { mine, theirs in
+            switch join(mine, context, theirs, otherContext) {
+            case .mine: isTheirs = false
+            case .theirs:
+                if let theirs { changes.append(theirs) }
+                if theirs == nil, let mine { changes.appendName(of: mine) }
+            case .neither(let cell):
+                isTheirs = false
+                changes.append(cell, type: type)
+            }
+            return true
         }
-        // One side usually has it all, including the score index.
-        if events == other.typeEntries, result == other.cells { return other }
-        if events == typeEntries, result == cells { return self }
-        return CellTable(type, typeEntries: events, cells: result)
+        // One side usually has it all, including the index.
+        guard !isTheirs else { return other }
+        var result = self
+        result.apply(changes: changes)
+        return result
+    }
+
+    /// The same if this side has seen all of the other. Cells that only the other has cannot
+    /// survive, so they are not visited: a replica deletes a large collection in constant time.
+    private func joinedCells(
+        _ context: CausalContext, superseding other: CellTable, _ otherContext: CausalContext
+    ) -> CellTable {
+        var changes = PackedItems()
+        cells.forEach(in: cells.indices) { mine in
+            let theirs = other.cells.find(key: mine.key, name: mine.name).item
+            switch join(mine, context, theirs, otherContext) {
+            case .mine: break
+            case .theirs:
+                if let theirs { changes.append(theirs) } else { changes.appendName(of: mine) }
+            case .neither(let cell): changes.append(cell, type: type)
+            }
+        }
+        var result = self
+        result.apply(changes: changes)
+        return result
+    }
+
+    private func join(
+        _ mine: PackedItem?, _ context: CausalContext, _ theirs: PackedItem?,
+        _ otherContext: CausalContext
+    ) -> JoinedCell {
+        guard let either = mine ?? theirs else { fatalError("neither side has the cell") }
+        let left = mine.flatMap { PlainCell($0, type: type)?.event.dot }
+        let right = theirs.flatMap { PlainCell($0, type: type)?.event.dot }
+        if (left == nil) == (mine == nil), (right == nil) == (theirs == nil), left != right {
+            let keepsLeft = left.map { !otherContext.contains($0) } ?? false
+            let keepsRight = right.map { !context.contains($0) } ?? false
+            if keepsLeft == (left != nil), !keepsRight { return .mine }
+            if keepsRight == (right != nil), !keepsLeft { return .theirs }
+        }
+        let (own, other) = (mine.map { Cell($0, type: type) }, theirs.map { Cell($0, type: type) })
+        var cell = Cell(name: Array(either.name), key: either.key)
+        cell.entries = Self.join(own, context, other, otherContext)
+        if cell.entries == other?.entries ?? InlineFirst() { return .theirs }
+        return cell.entries == own?.entries ?? InlineFirst() ? .mine : .neither(cell)
     }
 
     private static func join(

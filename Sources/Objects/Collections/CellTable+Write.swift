@@ -2,114 +2,110 @@ internal import MartletCausality
 internal import MartletEssentials
 
 extension CellTable {
-    /// Larger batches are sorted and applied in one pass, since each insertion moves cells.
-    private static let singleEditsMax = 32
     /// Places in insertion order stop growing here, so that they cannot overflow.
     static let orderLimit: UInt64 = 1 << 62
 
     /// Applies `edits`, and removes the fields that have expired.
     mutating func apply(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
-        if expiringCount > 0 { self = live(nowMs: nowMs) }
+        if totals.expiringCount > 0 { self = live(nowMs: nowMs) }
         switch edits {
         case .hash(let edits): apply(edits, event)
         case .set(let edits): apply(edits, event)
         case .sortedSet(let edits): apply(edits, event)
         case .list(let edits):
-            if edits.count > Self.singleEditsMax, let kept = remainingCells(after: edits) {
-                self = CellTable(type, typeEntries: typeEntries, cells: kept)
+            if edits.count > 1, let removals = removals(of: edits) {
+                apply(changes: removals)
             } else {
                 for edit in edits { apply(edit, event) }
             }
-        case .hyperLogLog(let bytes):
-            replace(cells.indices, with: [cell(named: [], holding: bytes, event)])
+        case .hyperLogLog(let bytes): replace(cells.indices, with: items([([], bytes)], event))
         }
-        setTypeEntry(event)
+        setTypeEntries([event])
     }
 
     private mutating func apply(_ edits: [some CellEdit], _ event: WriteEvent) {
-        let firstOrder = min(orderMax + 1, Self.orderLimit - UInt64(edits.count))
-        guard edits.count <= Self.singleEditsMax else {
-            return applyInOnePass(edits, event, firstOrder: firstOrder)
+        let firstOrder = min(totals.orderMax + 1, Self.orderLimit - UInt64(edits.count))
+        var probes = edits.indices.map {
+            (offset: $0, cell: Cell(name: edits[$0].name, type: type))
         }
-        for (offset, edit) in edits.enumerated() {
-            var cell = Cell(name: edit.name, type: type)
-            let (index, isFound) = place(of: cell)
-            if isFound { cell = cells[index] }
-            edit.apply(to: &cell, event, order: firstOrder + UInt64(offset))
-            replace(index..<index + (isFound ? 1 : 0), with: cell.entries.isEmpty ? [] : [cell])
-        }
-    }
-
-    private mutating func applyInOnePass(
-        _ edits: [some CellEdit], _ event: WriteEvent, firstOrder: UInt64
-    ) {
-        let probes = edits.map { Cell(name: $0.name, type: type) }
-        var result: [Cell] = []
-        var next = 0
         // The sort is stable, so the edits of one element keep their order.
-        for offset in probes.indices.sorted(by: { probes[$0].precedes(probes[$1]) }) {
-            var cell = probes[offset]
-            while next < cells.count, !cell.precedes(cells[next]) {
-                result.append(cells[next])
-                next += 1
+        if probes.count > 1 { probes.sort { $0.cell.precedes($1.cell) } }
+        var (changes, next) = (PackedItems(), 0)
+        while next < probes.count {
+            var cell = probes[next].cell
+            if let item = cells.find(key: cell.key, name: cell.name[...]).item {
+                cell = Cell(item, type: type)
             }
-            if result.last?.name == cell.name { cell = result.removeLast() }
-            edits[offset].apply(to: &cell, event, order: firstOrder + UInt64(offset))
-            if !cell.entries.isEmpty { result.append(cell) }
+            repeat {
+                let offset = probes[next].offset
+                edits[offset].apply(to: &cell, event, order: firstOrder + UInt64(offset))
+                next += 1
+            } while next < probes.count && probes[next].cell.name == cell.name
+            changes.append(cell, type: type)
         }
-        result += cells[next...]
-        self = CellTable(type, typeEntries: typeEntries, cells: result)
+        apply(changes: changes)
     }
 
-    /// Applies removals that go from the tail to the head in one pass; nil for other edits.
-    private func remainingCells(after edits: [ListEdit]) -> [Cell]? {
-        var kept: [Cell] = []
-        var next = 0
+    /// The changes for removals that go from the tail to the head; nil for other edits.
+    private func removals(of edits: [ListEdit]) -> PackedItems? {
+        var (changes, next) = (PackedItems(), 0)
         for edit in edits.reversed() {
             guard case .remove(let range) = edit, range.lowerBound >= next,
-                range.upperBound <= cells.count
+                range.upperBound <= count, range.count <= 1
             else { return nil }
-            kept += cells[next..<range.lowerBound]
+            cells.forEach(in: range) { changes.appendName(of: $0) }
             next = range.upperBound
         }
-        return kept + cells[next...]
+        return changes
     }
 
     private mutating func apply(_ edit: ListEdit, _ event: WriteEvent) {
         switch edit {
         case .pushFirst(let values):
-            var new: [Cell] = []
-            for value in values {
-                let name = ListPosition.before(new.last ?? cells.first, event)
-                new.append(cell(named: name, holding: value, event))
+            var name = count == 0 ? nil : Array(cells[0].name)
+            let new = values.map { value in
+                let position = ListPosition.before(name, event)
+                name = position
+                return (position, value)
             }
-            replace(0..<0, with: new.reversed())
+            replace(0..<0, with: items(new.reversed(), event))
         case .pushLast(let values):
-            for value in values {
-                let new = cell(named: ListPosition.after(cells.last, event), holding: value, event)
-                replace(cells.count..<cells.count, with: [new])
+            var name = count == 0 ? nil : Array(cells[count - 1].name)
+            let new = values.map { value in
+                let position = ListPosition.after(name, event)
+                name = position
+                return (position, value)
             }
+            replace(count..<count, with: items(new, event))
         case .insert(let value, let index):
-            invariant(0...cells.count ~= index, "list index out of range")
+            invariant(0...count ~= index, "list index out of range")
             guard index > 0 else { return apply(.pushFirst([value]), event) }
-            guard index < cells.count else { return apply(.pushLast([value]), event) }
-            let (lower, upper) = (cells[index - 1], cells[index])
+            guard index < count else { return apply(.pushLast([value]), event) }
+            let (lower, upper) = (
+                Cell(cells[index - 1], type: type), Cell(cells[index], type: type)
+            )
             let nearLower = lower.entries[0].stamp >= upper.entries[0].stamp
             let name = ListPosition.between(lower.name, upper.name, nearLower: nearLower, event)
-            replace(index..<index, with: [cell(named: name, holding: value, event)])
+            replace(index..<index, with: items([(name, value)], event))
         case .set(let value, let index):
             invariant(cells.indices.contains(index), "list index out of range")
-            let new = cell(named: cells[index].name, holding: value, event)
-            replace(index..<index + 1, with: [new])
+            replace(index..<index + 1, with: items([(Array(cells[index].name), value)], event))
         case .remove(let range):
             invariant(range.clamped(to: cells.indices) == range, "list range out of bounds")
-            replace(range, with: [])
+            if !range.isEmpty { replace(range, with: PackedItems()) }
         }
     }
 
-    private func cell(named name: [UInt8], holding bytes: [UInt8], _ event: WriteEvent) -> Cell {
-        var cell = Cell(name: name, type: type)
-        cell.assign(bytes: bytes, event)
-        return cell
+    private func items(_ values: [(name: [UInt8], bytes: [UInt8])], _ event: WriteEvent)
+        -> PackedItems
+    {
+        let size = values.reduce(0) { $0 + $1.name.count + $1.bytes.count + 32 }
+        var items = PackedItems(count: values.count, size: size)
+        for (name, bytes) in values {
+            var cell = Cell(name: name, type: type)
+            cell.assign(bytes: bytes, event)
+            items.append(cell, type: type)
+        }
+        return items
     }
 }

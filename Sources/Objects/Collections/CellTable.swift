@@ -3,155 +3,213 @@ internal import MartletEssentials
 
 /// The cells of one type under a key, with that type's entries in the head.
 ///
-/// Invariant: `typeEntries` is sorted by dot and `cells` by key and name, both without repetition,
-/// and every cell has an entry. The other properties are derived from those two.
+/// Invariant: `typeEntries` is sorted by dot, without repetition, and every cell has an entry.
+/// `index` and `totals` are derived from the cells.
 struct CellTable: Sendable, Equatable {
-    /// What an entry counts towards size limits beside its payload: about its size in memory.
+    /// What a table that was decoded without its cells knows of them.
+    struct Outline: Sendable {
+        let count: Int
+        let hash: UInt64
+        let hasElements: Bool
+        let endMs: UInt64?
+    }
+
+    /// What an entry counts towards size limits beside its payload.
     static let entryOverhead = 128
 
     let type: CollectionType
     /// The latest element writes, of which there are several only if they were concurrent.
-    private(set) var typeEntries: [WriteEvent]
-    private(set) var cells: [Cell]
-    /// The members of a sorted set in score order.
-    private(set) var byScore: [ScoredMember] = []
-    /// The wrapping sum of the cells' digests.
-    private(set) var digest: UInt64 = 0
-    private(set) var payloadSize = 0
-    /// The number of cells that have a TTL entry.
-    private(set) var expiringCount = 0
-    private(set) var latestStamp = Timestamp.zero
-    /// No element is later in insertion order.
-    private(set) var orderMax: UInt64 = 0
+    private(set) var typeEntries: [WriteEvent] = []
+    /// Each item is a cell's name and its encoded body.
+    private(set) var cells = PackedTree()
+    /// The members of a sorted set by score. In a hash, the fields that expire by their expiry
+    /// time, which is 0 for a cell without content.
+    private(set) var index = PackedTree()
+    private(set) var totals = CellTotals()
+    let outline: Outline?
 
-    init(_ type: CollectionType, typeEntries: [WriteEvent] = [], cells: [Cell] = []) {
+    init(
+        _ type: CollectionType, typeEntries: [WriteEvent] = [], cells: PackedTree = PackedTree(),
+        index: PackedTree = PackedTree(), totals: CellTotals = CellTotals(), outline: Outline? = nil
+    ) {
         self.type = type
-        self.typeEntries = typeEntries
         self.cells = cells
-        for entry in typeEntries { latestStamp = max(latestStamp, entry.stamp) }
-        for cell in cells { count(cell, sign: 1) }
-        if type == .sortedSet {
-            byScore = cells.map { ScoredMember(member: $0.name, score: $0.score) }.sorted()
-        }
+        self.index = index
+        self.totals = totals
+        self.outline = outline
+        setTypeEntries(typeEntries)
     }
 
     static func == (left: CellTable, right: CellTable) -> Bool {
-        left.type == right.type && left.typeEntries == right.typeEntries
-            && left.digest == right.digest && left.cells == right.cells
+        left.type == right.type && left.typeEntries == right.typeEntries && left.hasCells(of: right)
     }
 
-    var isEmpty: Bool { typeEntries.isEmpty && cells.isEmpty }
+    func hasCells(of other: CellTable) -> Bool {
+        count == other.count && hash == other.hash && totals.digest == other.totals.digest
+    }
 
-    var hasElements: Bool { expiringCount < cells.count || cells.contains(where: \.hasContent) }
+    var count: Int { outline?.count ?? cells.count }
+    /// Covers every byte of the cells.
+    var hash: UInt64 { outline?.hash ?? cells.hash }
+    var isEmpty: Bool { typeEntries.isEmpty && count == 0 }
+
+    var hasElements: Bool {
+        if let outline { return outline.hasElements }
+        return totals.expiringCount < count || index.count(upTo: 0) < count
+    }
 
     /// When the last field expires; nil if some element has no TTL.
     var endMs: UInt64? {
-        guard expiringCount == cells.count else { return nil }
-        var latest: UInt64 = 0
-        for cell in cells where cell.hasContent {
-            guard let deadlineMs = cell.deadlineMs else { return nil }
-            latest = max(latest, deadlineMs)
-        }
-        return latest
+        if let outline { return outline.endMs }
+        guard totals.expiringCount == count, index.count == count else { return nil }
+        return count == 0 ? 0 : index[count - 1].key
     }
 
-    /// The index that a cell with `probe`'s name has or would get.
-    func place(of probe: Cell) -> (index: Int, isFound: Bool) {
-        let index = cells.partitionPoint { $0.precedes(probe) }
-        return (index, index < cells.count && cells[index].name == probe.name)
+    /// About the bytes that it takes in memory.
+    var memorySize: Int {
+        let overhead = PackedItems.overhead + 8
+        let nameSize = index.isEmpty ? 0 : totals.encodedSize / count / 2
+        return totals.encodedSize + count * overhead + index.count * (overhead + nameSize)
     }
 
-    func cell(named name: [UInt8]) -> Cell? {
-        let (index, isFound) = place(of: Cell(name: name, type: type))
-        return isFound ? cells[index] : nil
+    func item(named name: [UInt8]) -> PackedItem? {
+        cells.find(key: Cell.key(of: name.span, in: type), name: name[...]).item
+    }
+
+    /// The value of a hash field or list element.
+    func value(of item: PackedItem) -> [UInt8] {
+        PlainCell(item, type: type).map { Array(item.bytes[$0.value]) }
+            ?? Cell(item, type: type).bytes
     }
 
     /// The table without expired fields.
     func live(nowMs: UInt64) -> CellTable {
-        guard expiringCount > 0, !cells.allSatisfy({ $0.isLive(nowMs: nowMs) }) else { return self }
-        let live = cells.filter { $0.isLive(nowMs: nowMs) }
-        return CellTable(type, typeEntries: typeEntries, cells: live)
+        guard totals.expiringCount > 0 else { return self }
+        var removals = PackedItems()
+        index.forEach(in: 0..<index.count(upTo: nowMs)) {
+            removals.append(Cell(name: Array($0.name), type: type), type: type)
+        }
+        var table = self
+        if !removals.isEmpty { table.apply(changes: removals.sorted()) }
+        return table
     }
 
-    /// Replaces the cells in `range`. The caller keeps the order.
-    mutating func replace(_ range: Range<Int>, with new: [Cell]) {
-        for index in range {
-            let cell = cells[index]
-            count(cell, sign: -1)
-            guard type == .sortedSet else { continue }
-            let member = ScoredMember(member: cell.name, score: cell.score)
-            byScore.remove(at: byScore.partitionPoint { $0 < member })
-        }
-        cells.replaceSubrange(range, with: new)
-        for cell in new {
-            count(cell, sign: 1)
-            guard type == .sortedSet else { continue }
-            let member = ScoredMember(member: cell.name, score: cell.score)
-            byScore.insert(member, at: byScore.partitionPoint { $0 < member })
+    // MARK: Changing
+
+    /// Stores cells, and removes those with an empty body.
+    ///
+    /// - Parameter changes: sorted, without repetition.
+    mutating func apply(changes: PackedItems) {
+        guard changes.count <= 8 + count / 8 else { return rebuild(with: changes) }
+        for place in changes.indices {
+            let change = changes[place]
+            let (rank, old) = cells.find(key: change.key, name: change.name)
+            guard old?.hash != change.hash, old != nil || !change.payloadRange.isEmpty else {
+                continue
+            }
+            var new = changes.count == 1 && !change.payloadRange.isEmpty ? changes : PackedItems()
+            if new.isEmpty, !change.payloadRange.isEmpty { new.append(change) }
+            replace(rank..<rank + (old == nil ? 0 : 1), with: new)
         }
     }
 
-    /// Supersedes the type entries by that of an element write.
-    mutating func setTypeEntry(_ event: WriteEvent) {
-        typeEntries = [event]
-        if event.stamp >= latestStamp {
-            latestStamp = event.stamp
-        } else {
-            self = CellTable(type, typeEntries: typeEntries, cells: cells)
+    /// Replaces the cells at `ranks`. The caller keeps the order.
+    mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
+        invariant(outline == nil, "an outline was changed")
+        let hasIndex = type == .sortedSet || type == .hash
+        guard ranks.count + (hasIndex ? new.count : 0) <= 8 + count / (hasIndex ? 8 : 2) else {
+            var builder = CellTableBuilder(type)
+            cells.forEach(in: 0..<ranks.lowerBound) { builder.append($0) }
+            for place in new.indices { builder.append(new[place]) }
+            cells.forEach(in: ranks.upperBound..<count) { builder.append($0) }
+            self = builder.finish(typeEntries: typeEntries)
+            return
+        }
+        let old = cells
+        old.forEach(in: ranks) { item in
+            let facts = CellFacts(item, type: type)
+            totals.remove(facts.totals)
+            guard let key = facts.indexKey else { return }
+            let (rank, found) = index.find(key: key, name: item.name)
+            invariant(found != nil, "a cell is missing from the index")
+            index.replace(rank..<rank + 1, with: PackedItems())
+        }
+        cells.replace(ranks, with: new)
+        for place in new.indices {
+            let (item, facts) = (new[place], CellFacts(new[place], type: type))
+            totals.add(facts.totals)
+            guard let key = facts.indexKey else { continue }
+            var entry = PackedItems()
+            facts.appendIndex(of: item, to: &entry)
+            let rank = index.find(key: key, name: item.name).rank
+            index.replace(rank..<rank, with: entry)
         }
     }
+
+    /// Applies many changes in one pass.
+    private mutating func rebuild(with changes: PackedItems) {
+        invariant(outline == nil, "an outline was changed")
+        var (builder, next) = (CellTableBuilder(type), 0)
+        func takeChange() {
+            if !changes[next].payloadRange.isEmpty { builder.append(changes[next]) }
+            next += 1
+        }
+        cells.forEach(in: cells.indices) { item in
+            while next < changes.count, changes[next].precedes(item) { takeChange() }
+            if next < changes.count, !item.precedes(changes[next]) { return takeChange() }
+            builder.append(item)
+        }
+        while next < changes.count { takeChange() }
+        self = builder.finish(typeEntries: typeEntries)
+    }
+
+    mutating func setTypeEntries(_ events: [WriteEvent]) {
+        typeEntries = events
+        for event in events { totals.note(event.stamp) }
+    }
+
+    // MARK: Events
 
     /// Gives each entry the timestamp that `transform` returns, and drops it for nil.
     func mapStamps(_ transform: (WriteEvent) -> Timestamp?) -> CellTable {
+        invariant(outline == nil, "an outline was changed")
         let typeEntries = typeEntries.compactMap { event in
             transform(event).map { WriteEvent(dot: event.dot, stamp: $0) }
         }
-        let cells = cells.compactMap { cell -> Cell? in
-            var mapped = cell
-            mapped.entries.removeAll()
-            for var entry in cell.entries {
-                guard let stamp = transform(WriteEvent(dot: entry.dot, stamp: entry.stamp)) else {
-                    continue
-                }
-                entry.stamp = stamp
-                mapped.entries.append(entry)
+        var builder = CellTableBuilder(type)
+        cells.forEach(in: cells.indices) { item in
+            guard containsEvent(in: item, where: { transform($0) != $0.stamp }) else {
+                return builder.append(item)
             }
-            return mapped.entries.isEmpty ? nil : mapped
+            var (cell, mapped) = (Cell(item, type: type), PackedItems())
+            cell.entries = InlineFirst(
+                cell.entries.compactMap { entry in
+                    transform(WriteEvent(dot: entry.dot, stamp: entry.stamp)).map {
+                        var entry = entry
+                        entry.stamp = $0
+                        return entry
+                    }
+                })
+            mapped.append(cell, type: type)
+            if !cell.entries.isEmpty { builder.append(mapped[0]) }
         }
-        return CellTable(type, typeEntries: typeEntries, cells: cells)
+        return builder.finish(typeEntries: typeEntries)
     }
 
-    func forEachEvent(_ body: (WriteEvent) -> Void) {
-        for event in typeEntries { body(event) }
-        for cell in cells {
-            cell.entries.forEach { body(WriteEvent(dot: $0.dot, stamp: $0.stamp)) }
+    /// An outline shows only its type entries.
+    func containsEvent(where isWanted: (WriteEvent) -> Bool) -> Bool {
+        typeEntries.contains(where: isWanted)
+            || cells.contains(in: cells.indices) { containsEvent(in: $0, where: isWanted) }
+    }
+
+    func containsEvent(in item: PackedItem, where isWanted: (WriteEvent) -> Bool) -> Bool {
+        if let plain = PlainCell(item, type: type) { return isWanted(plain.event) }
+        return Cell(item, type: type).entries.contains {
+            isWanted(WriteEvent(dot: $0.dot, stamp: $0.stamp))
         }
     }
 
-    /// Adds a cell to the derived values, or with a sign of -1 takes it out of the sums.
-    private mutating func count(_ cell: Cell, sign: Int) {
-        digest &+= cell.digest(in: type) &* UInt64(truncatingIfNeeded: sign)
-        var size = cell.name.count
-        var hasExpiry = false
-        for entry in cell.entries {
-            size += Self.entryOverhead * (1 + entry.marks.count) + entry.bytes.count
-            hasExpiry = hasExpiry || entry.isExpiry
-            latestStamp = max(latestStamp, entry.stamp)
-            orderMax = max(orderMax, entry.order)
-        }
-        payloadSize += sign * size
-        if hasExpiry { expiringCount += sign }
-    }
-}
-
-extension Array {
-    /// The first index whose element fails `isBefore`, by binary search.
-    func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if isBefore(self[middle]) { low = middle + 1 } else { high = middle }
-        }
-        return low
+    func forEachCell(_ body: (Cell) -> Void) {
+        cells.forEach(in: cells.indices) { body(Cell($0, type: type)) }
     }
 }

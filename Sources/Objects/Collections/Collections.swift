@@ -7,6 +7,7 @@ struct Collections: Sendable, Equatable {
     private struct Storage: Sendable, Equatable {
         var tables: [CellTable] = []
         var isExpired = false
+        var generation: UInt64?
     }
 
     /// Exactly one element: a copy-on-write box of the size of a pointer.
@@ -25,9 +26,17 @@ struct Collections: Sendable, Equatable {
         set { if newValue != isExpired { storage[0].isExpired = newValue } }
     }
 
-    var payloadSize: Int { tables.reduce(0) { $0 + $1.payloadSize } }
+    /// Set only in an outline, where it names the cell records.
+    var generation: UInt64? {
+        get { storage[0].generation }
+        set { storage[0].generation = newValue }
+    }
 
-    var latestStamp: Timestamp { tables.reduce(.zero) { max($0, $1.latestStamp) } }
+    var payloadSize: Int { tables.reduce(0) { $0 + $1.totals.payloadSize } }
+
+    var latestStamp: Timestamp { tables.reduce(.zero) { max($0, $1.totals.latestStamp) } }
+
+    func table(_ type: CollectionType) -> CellTable? { tables.first { $0.type == type } }
 
     /// On the wire: never change the mixing.
     var fingerprint: UInt64 {
@@ -37,29 +46,42 @@ struct Collections: Sendable, Equatable {
                 let salt = event.stamp.rawValue &* 8 &+ UInt64(table.type.rawValue)
                 hash &+= event.dot.fingerprint(salt: salt)
             }
-            hash &+= table.digest
+            hash &+= table.totals.digest
         }
         return hash
     }
 
     func forEachEvent(_ body: (WriteEvent) -> Void) {
-        for table in tables { table.forEachEvent(body) }
+        _ = containsEvent {
+            body($0)
+            return false
+        }
     }
 
     func containsEvent(where isWanted: (WriteEvent) -> Bool) -> Bool {
-        var isFound = false
-        forEachEvent { isFound = isFound || isWanted($0) }
-        return isFound
+        tables.contains { $0.containsEvent(where: isWanted) }
+    }
+
+    /// Takes constant time unless some event is that old, or was until lately.
+    func hasEvent(upTo stamp: Timestamp) -> Bool {
+        tables.contains { table in
+            table.totals.earliestStamp <= stamp && table.containsEvent { $0.stamp <= stamp }
+        }
+    }
+
+    /// An outline loses a table only as a whole.
+    mutating func removeAll(upTo stamp: Timestamp) {
+        guard generation == nil else { return tables.removeAll { $0.totals.latestStamp <= stamp } }
+        removeAll { $0.stamp <= stamp }
     }
 
     /// Gives each entry the timestamp that `transform` returns, and drops it for nil.
     mutating func mapStamps(_ transform: (WriteEvent) -> Timestamp?) {
-        guard containsEvent(where: { transform($0) != $0.stamp }) else { return }
+        if containsEvent(where: { transform($0) != $0.stamp }) { isExpired = false }
         tables = tables.map { $0.mapStamps(transform) }.filter { !$0.isEmpty }
-        isExpired = false
     }
 
     mutating func removeAll(where isRemoved: (WriteEvent) -> Bool) {
-        mapStamps { isRemoved($0) ? nil : $0.stamp }
+        if containsEvent(where: isRemoved) { mapStamps { isRemoved($0) ? nil : $0.stamp } }
     }
 }

@@ -11,24 +11,26 @@ enum ListPosition {
     /// direction then uses up a word only after about 2^31 elements.
     private static let step: UInt64 = 1 << 32
 
-    static func isValid(_ name: [UInt8]) -> Bool {
-        name.count >= 24 && name.count % 8 == 0 && word(name.count / 8 - 1, of: name) != 0
+    static func isValid(_ name: ArraySlice<UInt8>) -> Bool {
+        name.count >= 24 && name.count % 8 == 0 && name.suffix(8).contains { $0 != 0 }
     }
 
-    static func word(_ index: Int, of name: [UInt8]) -> UInt64? {
+    private static func word(_ index: Int, of name: [UInt8]) -> UInt64? {
         guard index * 8 + 8 <= name.count else { return nil }
         return name[index * 8..<index * 8 + 8].reduce(0) { $0 << 8 | UInt64($1) }
     }
 
     /// A position after `last`. The timestamp only orders concurrent pushes.
-    static func after(_ last: Cell?, _ event: WriteEvent) -> [UInt8] {
-        guard last?.key != .max else { return between(last?.name, nil, nearLower: true, event) }
-        return name([max(middle + offset(event), last.map { $0.key + 1 } ?? 0)], event)
+    static func after(_ last: [UInt8]?, _ event: WriteEvent) -> [UInt8] {
+        let key = last.flatMap { word(0, of: $0) }
+        guard key != .max else { return between(last, nil, nearLower: true, event) }
+        return name([max(middle + offset(event), key.map { $0 + 1 } ?? 0)], event)
     }
 
-    static func before(_ first: Cell?, _ event: WriteEvent) -> [UInt8] {
-        guard first?.key != 0 else { return between(nil, first?.name, nearLower: false, event) }
-        return name([min(middle - offset(event), first.map { $0.key - 1 } ?? .max)], event)
+    static func before(_ first: [UInt8]?, _ event: WriteEvent) -> [UInt8] {
+        let key = first.flatMap { word(0, of: $0) }
+        guard key != 0 else { return between(nil, first, nearLower: false, event) }
+        return name([min(middle - offset(event), key.map { $0 - 1 } ?? .max)], event)
     }
 
     /// - Parameter nearLower: whether the lower neighbor is the newer one, so that the next

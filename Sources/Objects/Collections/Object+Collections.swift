@@ -1,4 +1,4 @@
-internal import MartletCausality
+public import MartletCausality
 internal import MartletEssentials
 
 // Collections in the head: which type is shown, and how they are written and merged.
@@ -35,6 +35,28 @@ extension Object {
     public func containsEvent(where isWanted: (WriteEvent) -> Bool) -> Bool {
         entries.contains { isWanted(WriteEvent(dot: $0.dot, stamp: $0.stamp)) }
             || collections?.containsEvent(where: isWanted) ?? false
+    }
+
+    /// The same for the events that `other` may lack. Cells that both have are not visited.
+    public func containsEvent(beyond other: Object, where isWanted: (WriteEvent) -> Bool) -> Bool {
+        if entries.contains(where: { isWanted(WriteEvent(dot: $0.dot, stamp: $0.stamp)) }) {
+            return true
+        }
+        return (collections?.tables ?? []).contains { table in
+            let theirs = other.collections?.table(table.type)?.cells ?? PackedTree()
+            guard table.count > theirs.count / 8 else {
+                return table.containsEvent(where: isWanted)
+            }
+            return table.typeEntries.contains(where: isWanted)
+                || !table.cells.forEachDifference(to: theirs) { mine, _ in
+                    !(mine.map { table.containsEvent(in: $0, where: isWanted) } ?? false)
+                }
+        }
+    }
+
+    /// Whether some event has this timestamp or an earlier one.
+    public func hasEvent(upTo stamp: Timestamp) -> Bool {
+        entries.contains { $0.stamp <= stamp } || collections?.hasEvent(upTo: stamp) ?? false
     }
 
     /// Of the types with elements and the string, the one written last; nil if that is the string.
@@ -75,7 +97,7 @@ extension Object {
             // The losers of a type conflict.
             for entry in entries { cover(entry) }
             entries.removeAll(where: \.hasContent)
-            collections?.tables.removeAll { $0.type != type }
+            if collections?.tables.count != 1 { collections?.tables.removeAll { $0.type != type } }
         } else {
             let keepsDeadline = type == .hyperLogLog && shown == nil && isLive(nowMs: nowMs)
             create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, event)
@@ -130,8 +152,7 @@ extension Object {
         let before = collections
         var joined = Collections()
         for type in CollectionType.allCases {
-            let mine = collections?.tables.first { $0.type == type }
-            let theirs = other.collections?.tables.first { $0.type == type }
+            let (mine, theirs) = (collections?.table(type), other.collections?.table(type))
             guard mine != nil || theirs != nil else { continue }
             let table = (mine ?? CellTable(type))
                 .joined(context, with: theirs ?? CellTable(type), other.context)
@@ -196,10 +217,12 @@ extension Object {
             guard let start = entry.share?.start else { continue }
             withdrawn.append(Dot(actor: entry.dot.actor, counter: start))
         }
-        for cell in (collections?.tables ?? []).lazy.flatMap(\.cells) {
-            for entry in cell.entries where isOld(entry.dot, entry.stamp) {
-                guard let start = entry.run?.start else { continue }
-                withdrawn.append(Dot(actor: entry.dot.actor, counter: start))
+        for table in collections?.tables ?? [] {
+            table.forEachCell { cell in
+                for entry in cell.entries where isOld(entry.dot, entry.stamp) {
+                    guard let start = entry.run?.start else { continue }
+                    withdrawn.append(Dot(actor: entry.dot.actor, counter: start))
+                }
             }
         }
         var rest = self

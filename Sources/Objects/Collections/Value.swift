@@ -48,4 +48,7 @@ public enum CollectionType: UInt8, Sendable, CaseIterable {
     case list = 4
     /// Clients see it as a string.
     case hyperLogLog = 5
+
+    /// Whether cells sort by their names, and not by the hashes of these.
+    var isOrderedByName: Bool { self == .list }
 }

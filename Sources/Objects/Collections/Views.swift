@@ -90,22 +90,26 @@ public struct HashView: Sendable {
     /// Stands in for an absent key.
     public static let empty = HashView(table: CellTable(.hash))
 
-    public var count: Int { table.cells.count }
+    public var count: Int { table.count }
 
-    public func field(named name: [UInt8]) -> HashField? { table.cell(named: name).map(Self.field) }
+    public func field(named name: [UInt8]) -> HashField? { table.item(named: name).map(field) }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
-    public func field(at index: Int) -> HashField { Self.field(table.cells[index]) }
+    public func field(at index: Int) -> HashField { field(table.cells[index]) }
 
     public func scan(from cursor: UInt64, count: Int) -> ElementPage<HashField> {
-        table.scan(from: cursor, count: count, Self.field)
+        table.scan(from: cursor, count: count, field)
     }
 
     /// In insertion order.
-    public func allFields() -> [HashField] { table.inInsertionOrder(Self.field) }
+    public func allFields() -> [HashField] { table.inInsertionOrder(field) }
 
-    private static func field(_ cell: Cell) -> HashField {
-        HashField(name: cell.name, value: cell.bytes, deadlineMs: cell.deadlineMs)
+    private func field(_ item: PackedItem) -> HashField {
+        if let plain = PlainCell(item, type: .hash) {
+            return HashField(name: Array(item.name), value: Array(item.bytes[plain.value]))
+        }
+        let cell = Cell(item, type: .hash)
+        return HashField(name: cell.name, value: cell.bytes, deadlineMs: cell.deadlineMs)
     }
 }
 
@@ -116,20 +120,20 @@ public struct SetView: Sendable {
     /// Stands in for an absent key.
     public static let empty = SetView(table: CellTable(.set))
 
-    public var count: Int { table.cells.count }
+    public var count: Int { table.count }
 
-    public func contains(_ member: [UInt8]) -> Bool { table.cell(named: member) != nil }
+    public func contains(_ member: [UInt8]) -> Bool { table.item(named: member) != nil }
 
     /// Changes whenever the member is added, also if it was present; nil if it is absent.
     public func version(of member: [UInt8]) -> UInt64? {
-        table.cell(named: member)?.contentIdentity
+        table.item(named: member).map { Cell($0, type: .set).contentIdentity }
     }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
-    public func member(at index: Int) -> [UInt8] { table.cells[index].name }
+    public func member(at index: Int) -> [UInt8] { Array(table.cells[index].name) }
 
     public func scan(from cursor: UInt64, count: Int) -> ElementPage<[UInt8]> {
-        table.scan(from: cursor, count: count) { $0.name }
+        table.scan(from: cursor, count: count) { Array($0.name) }
     }
 
     /// Whether Redis would encode it as an `intset`: at most 512 members, all of them integers.
@@ -137,21 +141,22 @@ public struct SetView: Sendable {
 
     /// Ascending for a small integer set, otherwise in insertion order.
     public func allMembers() -> [[UInt8]] {
-        guard let integers else { return table.inInsertionOrder { $0.name } }
+        guard let integers else { return table.inInsertionOrder { Array($0.name) } }
         return integers.indices.sorted { integers[$0] < integers[$1] }.map(member(at:))
     }
 
     private var integers: [Int64]? {
         guard count <= 512 else { return nil }
         var integers: [Int64] = []
-        for cell in table.cells {
-            guard cell.name.count <= 20,
-                let integer = Int64(String(decoding: cell.name, as: UTF8.self)),
-                String(integer).utf8.elementsEqual(cell.name)
-            else { return nil }
+        let hasText = table.cells.contains(in: 0..<count) { item in
+            guard item.nameRange.count <= 20,
+                let integer = Int64(String(decoding: item.name, as: UTF8.self)),
+                String(integer).utf8.elementsEqual(item.name)
+            else { return true }
             integers.append(integer)
+            return false
         }
-        return integers
+        return hasText ? nil : integers
     }
 }
 
@@ -162,38 +167,43 @@ public struct SortedSetView: Sendable {
     /// Stands in for an absent key.
     public static let empty = SortedSetView(table: CellTable(.sortedSet))
 
-    public var count: Int { table.cells.count }
+    public var count: Int { table.count }
 
-    public func score(of member: [UInt8]) -> Double? { table.cell(named: member)?.score }
+    public func score(of member: [UInt8]) -> Double? { table.item(named: member).map(score) }
 
     public func rank(of member: [UInt8]) -> Int? {
-        guard let score = score(of: member) else { return nil }
-        let probe = ScoredMember(member: member, score: score)
-        return table.byScore.partitionPoint { $0 < probe }
+        score(of: member).map { table.index.find(key: $0.indexKey, name: member[...]).rank }
     }
 
     /// The number of members with a lower score, or also an equal one: a bound for a rank range.
     public func count(belowScore score: Double, orEqual: Bool) -> Int {
-        table.byScore.partitionPoint { $0.score < score || orEqual && $0.score == score }
+        orEqual ? table.index.count(upTo: score.indexKey) : table.index.count(below: score.indexKey)
     }
 
     /// The same by member. As in Redis, it is meaningful only if all scores are equal.
     public func count(belowMember member: [UInt8], orEqual: Bool) -> Int {
-        table.byScore.partitionPoint {
-            $0.member.lexicographicallyPrecedes(member) || orEqual && $0.member == member
+        (0..<count).partitionPoint { rank in
+            let name = table.index[rank].name
+            return name.lexicographicallyPrecedes(member) || orEqual && name == member[...]
         }
     }
 
     /// `rank` is in `0..<count`.
-    public func member(at rank: Int) -> ScoredMember { table.byScore[rank] }
+    public func member(at rank: Int) -> ScoredMember { ScoredMember(table.index[rank]) }
 
     /// Ascending. Ranks outside the set are ignored.
     public func members(in ranks: Range<Int>) -> [ScoredMember] {
-        Array(table.byScore[ranks.clamped(to: 0..<count)])
+        table.index.map(ranks.clamped(to: 0..<count), ScoredMember.init)
     }
 
     public func scan(from cursor: UInt64, count: Int) -> ElementPage<ScoredMember> {
-        table.scan(from: cursor, count: count) { ScoredMember(member: $0.name, score: $0.score) }
+        table.scan(from: cursor, count: count) {
+            ScoredMember(member: Array($0.name), score: score($0))
+        }
+    }
+
+    private func score(_ item: PackedItem) -> Double {
+        PlainCell(item, type: .sortedSet)?.score ?? Cell(item, type: .sortedSet).score
     }
 }
 
@@ -204,21 +214,22 @@ public struct ListView: Sendable {
     /// Stands in for an absent key.
     public static let empty = ListView(table: CellTable(.list))
 
-    public var count: Int { table.cells.count }
+    public var count: Int { table.count }
 
     /// `index` is in `0..<count`.
-    public func element(at index: Int) -> [UInt8] { table.cells[index].bytes }
+    public func element(at index: Int) -> [UInt8] { table.value(of: table.cells[index]) }
 
     /// Indices outside the list are ignored.
     public func elements(in indices: Range<Int>) -> [[UInt8]] {
-        table.cells[indices.clamped(to: 0..<count)].map(\.bytes)
+        table.cells.map(indices.clamped(to: 0..<count), table.value)
     }
 }
 
 extension CellTable {
     /// The string of a HyperLogLog: as it was written, or the union of concurrent ones.
     var hyperLogLogBytes: [UInt8] {
-        guard let cell = cells.first else { return [] }
+        guard count > 0 else { return [] }
+        let cell = Cell(cells[0], type: type)
         guard cell.entries.count > 1 else { return cell.bytes }
         var union = HyperLogLog()
         for entry in cell.entries {
@@ -228,19 +239,23 @@ extension CellTable {
     }
 
     fileprivate func scan<Element>(
-        from cursor: UInt64, count: Int, _ element: (Cell) -> Element
+        from cursor: UInt64, count: Int, _ element: (PackedItem) -> Element
     ) -> ElementPage<Element> {
-        let start = cells.partitionPoint { $0.key < cursor }
-        var end = start + min(max(count, 1), cells.count - start)
+        let start = cells.count(below: cursor)
+        guard start < cells.count else { return ElementPage(elements: [], cursor: 0) }
         // A cursor cannot point between names with the same hash.
-        while end < cells.count, cells[end].key == cells[end - 1].key { end += 1 }
+        let size = min(max(count, 1), cells.count - start)
+        let end = cells.count(upTo: cells[start + size - 1].key)
         return ElementPage(
-            elements: cells[start..<end].map(element),
+            elements: cells.map(start..<end, element),
             cursor: end < cells.count ? cells[end].key : 0)
     }
 
-    fileprivate func inInsertionOrder<Element>(_ element: (Cell) -> Element) -> [Element] {
-        let orders = cells.map(\.order)
-        return cells.indices.sorted { orders[$0] < orders[$1] }.map { element(cells[$0]) }
+    fileprivate func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
+        let orders = cells.map(cells.indices) {
+            PlainCell($0, type: type)?.order ?? Cell($0, type: type).order
+        }
+        let elements = cells.map(cells.indices, element)
+        return orders.indices.sorted { orders[$0] < orders[$1] }.map { elements[$0] }
     }
 }

@@ -18,6 +18,14 @@ extension BulkWork {
                 }
                 guard case .more(let next) = ending else { return done(packing.result(next: nil)) }
                 done(packing.result(next: next))
+            case .assemble(var assembling):
+                do throws(StorageError) {
+                    try assembling.read(from: storage)
+                    done(assembling.result(isRead: true))
+                } catch {
+                    services.noteDamage("a record cannot be read", error)
+                    done(assembling.result(isRead: false))
+                }
             case .load(var loading):
                 let ingest = try storage.prepareIngest(loading.sift(), into: .objects)
                 let (result, failure) = (loading.result, failure)

@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletHashing
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRecords
@@ -94,6 +95,7 @@ enum RecordReading {
                             first...max(first, RecordKey.position(of: next ?? end)))
                     }, visit: visit)
             }
+            if limits.cells == .verified { records = records.map { verified($0, services) } }
             switch ending {
             case .finished: return .chunk(records, next: nil)
             case .more(let next): return .chunk(records, next: next)
@@ -102,6 +104,18 @@ enum RecordReading {
             services.noteDamage("records cannot be read", error)
             return .unreadable
         }
+    }
+
+    /// See `ScanLimits.Cells.verified`.
+    private static func verified(_ head: Record, _ services: NodeServices) -> Record {
+        let value = head.value
+        guard Object.isOutline(record: value.span) else { return head }
+        do throws(StorageError) {
+            if try services.storage.assemble(head) != nil { return head }
+        } catch {
+            services.noteDamage("records cannot be read", error)
+        }
+        return Record(key: head.key, value: [])
     }
 
     static func copy(of span: Span<UInt8>) -> [UInt8] {

@@ -39,7 +39,8 @@ extension Shard: PeerHost {
         let position: Position
         switch message {
         case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
-            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key):
+            .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .cellsWanted(_, let key, _):
             position = Position(rawValue: key.position)
         case .wait(let message): position = Position(rawValue: message.key.position)
         case .tree(_, let question): position = Position(rawValue: question.position)

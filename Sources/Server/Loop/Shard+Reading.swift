@@ -50,7 +50,10 @@ extension Shard {
     func submit(_ work: BulkWork) {
         let services = services
         let mailbox = services.mailboxes[index]
-        let isAccepted = services.backgroundWorkers.submit {
+        // Clients wait for a collection's cells.
+        let workers =
+            if case .assemble = work { services.workers } else { services.backgroundWorkers }
+        let isAccepted = workers.submit {
             work.carryOut(services) { result in
                 mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })
             }

@@ -111,6 +111,7 @@ final class Shard {
             .limitsChanged(
                 driftMsMax: UInt64(configuration.clockDriftMsMax),
                 valueSizeMax: configuration.valueBytesMax))
+        apply(.collectionLimitChanged(sizeMax: configuration.collectionBytesMax))
         control?.configure(configuration)
         apply(
             .hintLimitsChanged(

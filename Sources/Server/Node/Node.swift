@@ -215,6 +215,7 @@ public final class Node {
             valueSizeMax: configuration.valueBytesMax, trustHorizonMs: past.life,
             epochCeilingMs: past.ceiling.currentMs, epochsUsedMs: past.epochsUsedMs)
         settings.stampsUsedMs = stampsUsedMs
+        settings.collectionSizeMax = configuration.collectionBytesMax
         settings.mode = configuration.consistencyMode
         settings.shards = services.shardCount
         settings.treeScaleMax = treeScaleMax

@@ -3,6 +3,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletRecords
 internal import MartletSettings
 internal import MartletStorage
@@ -278,10 +279,34 @@ struct Restoration {
                     return true
                 }
                 if let damage { try tolerate(damage) }
-                for batch in batches { try body(batch) }
+                for batch in batches { try body(try whole(batch, in: source, of: path)) }
                 if case .more(let next) = end { start = next } else { start = nil }
             }
         }
+    }
+
+    /// The records with each outline replaced by its whole object, which can be merged. A large
+    /// collection gets cell records again with its next write.
+    private func whole(
+        _ records: [Record], in source: RocksDBStorage, of path: String
+    ) throws(StorageError) -> [Record] {
+        var result: [Record] = []
+        for record in records {
+            let value = record.value
+            guard Object.isOutline(record: value.span) else {
+                result.append(record)
+                continue
+            }
+            do throws(StorageError) {
+                guard let object = try source.assemble(record) else {
+                    throw .corrupt(reason: "\(path): elements of a collection are missing")
+                }
+                result.append(Record(key: record.key, value: object.encoded()))
+            } catch {
+                try tolerate(error)
+            }
+        }
+        return result
     }
 
     private func checkSpace(for bytes: UInt64) throws(StorageError) {

@@ -493,7 +493,8 @@ extension PeerMessage {
         switch self {
         case .write(let id, _, _, _, _, _): id != 0
         case .check: true
-        case .lock, .unlock, .hint, .handoff, .hintsWanted, .tree, .treeTold, .epochWanted,
+        case .lock, .unlock, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+            .epochWanted,
             .forward, .execute, .wait,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:

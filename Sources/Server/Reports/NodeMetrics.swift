@@ -301,6 +301,14 @@ struct NodeMetrics {
                 "anti_entropy_bytes_repaired", \.bytesRepaired,
                 "Bytes of keys and values sent to other replicas by anti-entropy."
             ),
+            (
+                "collection_fetches", \.cellFetches,
+                "Requests to another replica for missing elements of a large collection."
+            ),
+            (
+                "collection_fetch_bytes_sent", \.cellBytesSent,
+                "Bytes sent to replicas that lacked elements of a large collection."
+            ),
             ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
             ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
             (

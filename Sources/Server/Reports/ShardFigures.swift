@@ -128,6 +128,7 @@ extension ShardCounters {
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
             \.segmentsCorrected, \.tombstonesPurged, \.fallbackCommands, \.fallbackWrites,
             \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysCleanedUp,
+            \.cellFetches, \.cellBytesSent,
         ]
     }
 }

@@ -72,14 +72,18 @@ extension BackupFolder {
         var record = record
         switch family {
         case .meta, .trees: return nil
-        case .objects: break
+        case .objects:
+            let (name, value) = (record.key, record.value)
+            guard RecordKey.head(ofCell: name.span) != nil else { break }
+            try CellAssembly.check(value.span)
+            return nil
         case .hints:
             guard !record.key.lexicographicallyPrecedes(HintRecord.accountsEnd) else { return nil }
             let (_, value) = try HintRecord.parseValue(record.value)
             record = Record(
                 key: RecordKey.head(of: try HintRecord.parseKey(record.key)), value: value)
         }
-        _ = try Object(decoding: record.value)
+        _ = try Object(head: record.value)
         return record
     }
 }

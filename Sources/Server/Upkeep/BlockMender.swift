@@ -214,7 +214,7 @@ struct BlockMender: Sendable {
             if hidden.isEmpty, !isSole {
                 ready.append(damage)
             } else {
-                _ = services.heal([], keys: hidden.compactMap { try? RecordKey.parseHead($0) })
+                _ = services.heal([], keys: Array(Set(hidden.compactMap(RecordKey.owner(of:)))))
                 later.append(damage)
             }
         }

@@ -68,7 +68,7 @@ extension Housekeeping {
         guard Object.mayExpire(record: value) else { return nil }
         var bytes: [UInt8] = []
         bytes.append(contentsOf: value)
-        guard let object = try? Object(decoding: bytes), object.wantsExpiry(nowMs: nowMs)
+        guard let object = try? Object(head: bytes), object.wantsExpiry(nowMs: nowMs)
         else { return nil }
         var keyBytes: [UInt8] = []
         keyBytes.append(contentsOf: key)

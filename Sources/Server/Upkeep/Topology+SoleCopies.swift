@@ -12,7 +12,7 @@ extension Topology {
 
     /// Those of the key that a record belongs to; nil if the name is no key's.
     func replicas(ofRecord name: [UInt8]) -> Holding.Replicas? {
-        guard let key = try? RecordKey.parseHead(name) else { return nil }
+        guard let key = RecordKey.owner(of: name) else { return nil }
         return holding(of: partitioning.partition(of: key.position)).replicas(of: key.bytes)
     }
 

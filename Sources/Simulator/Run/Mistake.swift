@@ -128,7 +128,8 @@ enum Mistake: Sendable {
         case .trustsTreesOfDamage: [.focus, .smallCache]
         case .continuesLife, .ignoresSeenStamps: .focus
         case .servesUnconfirmed: [.focus, .fallbacks, .longRun, .missedFlushes]
-        case .mergeDropsConcurrentAdds: [.collections, .quorums]
+        case .mergeDropsConcurrentAdds, .appliesPatchesOutOfOrder, .keepsRemovedCells:
+            [.collections, .quorums]
         case .removalBeatsUnseenAdd: [.collections, .fallbacks]
         case .purgesLiveCollections: [.collections, .purges]
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds

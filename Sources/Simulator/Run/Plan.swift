@@ -224,6 +224,7 @@ struct Plan {
         // Who knows more of a key cannot be told, as after many writes.
         if apart.oneIn(2) { options.bounds.guessesWildly = true }
         if apart.oneIn(3) { options.bounds.refinesTrees = true }
+        options.bounds.inlineCells = [1, 1, 2, 4, 32].randomElement(using: &apart)
     }
 
     mutating func drawPurgeRest(_ random: inout SeededRandom) {

@@ -73,7 +73,9 @@ extension PlantedBug {
         case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
-        case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections:
+        case .keepsRemovedCells: [.replicasEqual]
+        case .appliesPatchesOutOfOrder, .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd,
+            .purgesLiveCollections:
             [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge]
         // A request in flight brings the value back, or shows it.
         case .purgesAtOnce: [.purgedStaysGone, .plainCommands]

@@ -148,6 +148,7 @@ extension Coordination {
     ) {
         let request = queues[queues.head(of: lane)].command.request
         let handle = store.peek(request.key)
-        return (request.operation.workload(onValueOf: store.size(of: handle)), handle != nil)
+        let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
+        return (request.operation.workload(onValueOf: size), handle != nil)
     }
 }

@@ -28,6 +28,9 @@ enum Evaluator {
             return evaluate(importing: record, handle: handle, as: shown, &store, &context)
         }
         return store.withEntry(handle) { entry in
+            guard entry.spill == nil else {
+                return evaluate(request, onLarge: &entry, as: shown, &context)
+            }
             if entry.size >= context.work.bounds.sizeMin, request.operation.kind == .read {
                 context.work.spend(request.operation.workload(onValueOf: Int(entry.size)))
             }

@@ -14,7 +14,24 @@ extension Evaluator {
         let count = context.counters.reads &+ context.counters.writes
         return EvaluationInput(
             object, nowMs: context.now.wallMs, valueSizeMax: context.settings.valueSizeMax,
+            collectionSizeMax: context.settings.collectionSizeMax,
             randomSeed: context.now.monotonicNs ^ count << 40)
+    }
+
+    /// What a command costs on a large collection is known only afterwards, mostly by its reply.
+    @inline(never)
+    static func evaluate(
+        _ request: Request, onLarge entry: inout CacheEntry, as shown: ObjectSnapshot?,
+        _ context: inout ShardContext
+    ) -> Evaluation {
+        let evaluation = evaluate(request, on: &entry, as: shown, &context)
+        var work = request.operation.searchesCollection ? Int(entry.size) : 0
+        switch evaluation {
+        case .reply(let reply, _), .write(let reply, _):
+            work += Operation.storingCost * reply.memorySize
+        }
+        if work >= context.work.bounds.workMin { context.work.spend(work) }
+        return evaluation
     }
 
     /// The error for storing a collection; nil if the feature level allows it. Sessions refuse the

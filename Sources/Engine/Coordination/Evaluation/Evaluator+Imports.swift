@@ -59,8 +59,9 @@ extension Evaluator {
     /// which would advance this node's clock to where other nodes reject it.
     private static func isWithinBounds(_ incoming: Object, _ context: ShardContext) -> Bool {
         incoming.valueSizeMax <= context.settings.valueSizeMax
-            && incoming.payloadSize <= context.settings.siblingBytesMax
-            && (!incoming.needsCollections || incoming.payloadSize <= context.settings.valueSizeMax)
+            && incoming.payloadSize
+                <= (incoming.needsCollections
+                    ? context.settings.collectionSizeMax : context.settings.siblingBytesMax)
             && Incarnation.isPlausible(incoming.context.newestEpochMs(), wallMs: context.now.wallMs)
             && incoming.latestStamp.wallMs
                 <= context.now.wallMs + clockDifferenceMsMax

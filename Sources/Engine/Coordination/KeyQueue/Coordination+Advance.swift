@@ -177,7 +177,8 @@ extension Coordination {
             // A command that has waited for a read keeps its place until it is evaluated.
             let hasTurn = turn.isGranted || awaited != nil && command.request.needsRead(replicas)
             let line = HeavyWork.line(
-                for: command.request.operation, size: found.map { store.size(of: $0) },
+                for: command.request.operation,
+                size: found.map { store.size(of: $0, isPassSpent: context.work.isSpent) },
                 hasTurn: hasTurn, context.work)
             if let line { return .wait(line) }
         }

@@ -27,7 +27,7 @@ extension Coordination {
         ) { waiter in
             guard ofHints else {
                 return store.load(
-                    request.key, cells: .headOnly, for: waiter, from: request.origin.source,
+                    request.key, for: waiter, from: request.origin.source,
                     &context)
             }
             let hints = store.awaitHints(of: request.key, for: waiter, &context)
@@ -43,6 +43,26 @@ extension Coordination {
         queues.begin(.loading(token), on: queue)
         return true
     }
+
+    /// A large collection is being loaded. Its commands get the time that this takes, and the other
+    /// replicas are asked about the key, so that they load it meanwhile and not afterwards.
+    mutating func noteAssembly(of key: ObjectKey, cellCount: Int, _ context: inout ShardContext) {
+        let extraMs = UInt32(clamping: cellCount / Self.cellsLoadedPerMs)
+        guard extraMs >= 100, let queue = queues.queue(of: key) else { return }
+        for id in queues.waitingLanes(of: queue).flatMap(queues.commands(in:)) {
+            queues.update(id) { $0.consistency.timeoutMs += extraMs }
+        }
+        let replicas = context.routing.replicas(of: key)
+        let fetch = FetchRequest(PeerKey(key), timeoutMs: extraMs)
+        for node in replicas.nodes[..<replicas.holders]
+        where node != context.routing.node && context.routing.canReach(node) {
+            context.send(
+                fetch.message(id: BackgroundRequestKind.inquiry.id(0)), to: node, about: replicas)
+        }
+    }
+
+    /// A quarter of the usual rate.
+    private static let cellsLoadedPerMs = 250
 
     /// Tells admission control how long a load took. One that was served at once says nothing.
     mutating func noteLoad(sinceNs: UInt64, _ now: Now) {
@@ -73,7 +93,9 @@ extension Coordination {
         case .supersede(let overwrite): supersede(overwrite, handle, &store, &context)
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
-        case .write, .check: serve(waiter.work, handle, &store, &context)
+        case .write, .check, .cellQuery: serve(waiter.work, handle, &store, &context)
+        case .copy(let id, let node, let record, let fetches):
+            mergeCopy(record, of: id, from: node, fetches: fetches, &store, &context)
         }
     }
 
@@ -145,7 +167,7 @@ extension Coordination {
         case .queue(let queue):
             if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
         case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
-        case .write, .check: reject(work, .epoch, &context)
+        case .write, .check, .cellQuery, .copy: reject(work, .epoch, &context)
         }
     }
 
@@ -159,8 +181,10 @@ extension Coordination {
     ) {
         switch work {
         case .queue: fatalError("a queue's commands are rejected one by one")
-        case .write(let link, let id, _, _, _), .check(let link, let id, _):
+        case .write(let write): context.refuse(write.id, refusal, write.link)
+        case .check(let link, let id, _), .cellQuery(let link, let id, _):
             context.refuse(id, refusal, link)
+        case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
         case .supersede(let overwrite): fail(overwrite, &context)
         }
     }

@@ -8,13 +8,27 @@ internal import MartletRecords
 /// is refused as `late`: a replica behind its disk would otherwise serve only requests that have
 /// timed out already. The coordinator counts that as a failed replica, and keeps a hint.
 struct StoreWaiters: Sendable {
+    /// A write or a read repair from another coordinator.
+    struct PeerWrite: Sendable {
+        let link: LinkID
+        let id: UInt64
+        let record: [UInt8]
+        let node: NodeNumber
+        let wantsDurability: Bool
+        /// Whether `node` wants to know what the write does not supersede.
+        let wantsReport: Bool
+        /// How often it has waited for missing cells.
+        var fetches: UInt8 = 0
+    }
+
     enum Work: Sendable {
         /// Its commands have their own timers.
         case queue(QueueID)
-        /// - Parameter overwriter: the node that wants to know what the write does not supersede.
-        case write(
-            LinkID, id: UInt64, wantsDurability: Bool, record: [UInt8], overwriter: NodeNumber?)
+        case write(PeerWrite)
         case check(LinkID, id: UInt64, fingerprint: UInt64)
+        case cellQuery(LinkID, id: UInt64, query: [UInt8])
+        /// A replica's response to a read, which waits for the cells that this replica lacks.
+        case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
         indirect case supersede(IncompleteOverwrite)
 
         var isCheck: Bool { if case .check = self { true } else { false } }
@@ -52,6 +66,7 @@ struct StoreWaiters: Sendable {
         if case .check(_, let id, _) = work, BackgroundRequestKind(of: id) != nil {
             waiter.awaitsRepair = false
         }
+        if case .cellQuery = work { waiter.awaitsRepair = false }
         guard let load = enqueue(waiter) else {
             _ = remove(token)
             return nil

@@ -70,7 +70,7 @@ extension Coordination {
             let token = storeWaiters.add(
                 .supersede(overwrite), bytes: round.record.count,
                 deadlineNs: round.deadlineNs + Self.reportWaitNs, nowNs: nowNs
-            ) { store.load(round.key, cells: .headOnly, for: $0, &context) }
+            ) { store.load(round.key, for: $0, &context) }
             if token == nil { fail(overwrite, &context) }
         }
         answer(id, .none, &store, &context)

@@ -272,7 +272,8 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Bool {
         guard context.work.isSpent else { return false }
-        let work = queues[id].command.request.operation.workload(onValueOf: store.size(of: handle))
+        let size = store.size(of: handle, isPassSpent: true)
+        let work = queues[id].command.request.operation.workload(onValueOf: size)
         guard work >= context.work.bounds.workMin else { return false }
         if injected(.loadsChangeOrder) { queues.swapFirstTwo(in: queues[id].lane) }
         park(queues[id].lane, in: .nextPass, &context)

@@ -84,31 +84,42 @@ extension Coordination {
 
     // MARK: Read repair
 
-    /// Merges the object of a replica whose digest differed.
+    /// Merges the object of a replica whose digest differed. Only then does its response count.
+    ///
+    /// - Parameter fetches: how often the response has waited for missing cells.
     mutating func mergeCopy(
-        _ record: [UInt8], of id: UInt64, from node: NodeNumber, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ record: [UInt8], of id: UInt64, from node: NodeNumber, fetches: UInt8,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         // A late response.
         guard let round = reads.rounds[id] else { return }
         guard !round.isDetached else { return noteRead(id, .same, from: node, &store, &context) }
-        context.counters.mismatches += 1
-        guard let object = record.isEmpty ? Object() : try? Object(decoding: record) else {
-            context.counters.corruptRecords += 1
-            return noteRead(id, .failed, from: node, &store, &context)
-        }
-        var response = ReadRound.Response.differs(object.fingerprint)
-        if !record.isEmpty {
-            var delta = Delta(head: object, headRecord: record)
+        if fetches == 0 { context.counters.mismatches += 1 }
+        var response = ReadRound.Response.failed
+        switch record.isEmpty ? nil : store.receive(record, from: node, for: round.handle) {
+        case nil: response = .differs(Object().fingerprint)
+        case .corrupt: context.counters.corruptRecords += 1
+        case .incomplete:
+            let work = StoreWaiters.Work.copy(
+                read: id, from: node, record: record, fetches: fetches + 1)
+            if fetches < ReplicaStore.fetchesMax,
+                awaitCells(
+                    for: work, bytes: record.count, of: round.handle, from: node, &store, &context)
+            {
+                return
+            }
+        case .delta(var delta):
+            let fingerprint = delta.fingerprint
             // The hints of a fallback with a restored directory may hold purged values.
             if round.replicas.isHeldHere, round.replicas.primaryPlace(of: node) == nil {
                 store.dropPurged(of: &delta, handle: round.handle, context)
             }
-            if store.merge(delta, into: round.handle, .fetched, &context) != nil {
-                response = .failed
+            if store.merge(delta, into: round.handle, .fetched, &context) == nil {
+                response = .differs(fingerprint)
             }
         }
         noteRead(id, response, from: node, &store, &context)
+        noteLockResponse(id, from: node, &store, &context)
     }
 
     /// Enough replicas have responded, and some differed. With r > n/2 the reply waits until r
@@ -170,11 +181,13 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         let round = readRound(id)
-        let message = PeerMessage.write(
-            id: id, key: PeerKey(round.key), wantsDurability: false, record: merged.object.encoded()
-        )
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<round.replicas.primaries where behind.contains(place) {
+            let theirs =
+                round.differing.last { $0.place == place }?.fingerprint ?? round.fingerprint
+            let message = PeerMessage.write(
+                id: id, key: PeerKey(round.key), wantsDurability: false,
+                record: store.record(of: merged.object, in: round.handle, for: theirs, context))
             context.send(
                 message, to: round.replicas.nodes[place], about: round.replicas, after: hold)
         }

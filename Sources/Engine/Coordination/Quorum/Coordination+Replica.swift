@@ -31,8 +31,10 @@ extension Coordination {
                 && !context.confirmation.mayBeBehindPurge(
                     context.routing.partition(of: ObjectKey(key)))
             let event = StoreWaiters.Work.write(
-                link, id: id, wantsDurability: wantsDurability, record: record,
-                overwriter: reports ? node : nil)
+                StoreWaiters.PeerWrite(
+                    link: link, id: id, record: record, node: node,
+                    wantsDurability: wantsDurability,
+                    wantsReport: reports))
             serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
         } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
             guard timeoutMs > 0 else { return context.dropLate(id, link) }
@@ -64,6 +66,10 @@ extension Coordination {
                 token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,
                 isLocalWrite: false)
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
+        } else if case .cellsWanted(let id, let key, let query) = message {
+            serve(
+                .cellQuery(link, id: id, query: query), id: id, ObjectKey(key), header,
+                PeerMessage.unlimitedPatienceMs, link: link, &store, &context)
         } else if case .epochWanted(let id) = message {
             context.effects.append(
                 .answer(link, .epochTold(id: id, epoch: context.routing.epoch), after: .none))
@@ -99,10 +105,10 @@ extension Coordination {
         if let handle = store.find(key, &context) { return serve(event, handle, &store, &context) }
         guard timeoutMs > 0 else { return context.dropLate(id, link) }
         let deadlineNs = context.deadlineNs(timeoutMs: timeoutMs)
-        let bytes = if case .write(_, _, _, let record, _) = event { record.count } else { 0 }
+        let bytes = if case .write(let write) = event { write.record.count } else { 0 }
         let token = storeWaiters.add(
             event, bytes: bytes, deadlineNs: deadlineNs, nowNs: context.now.monotonicNs
-        ) { store.load(key, cells: .headOnly, for: $0, from: .peer(link), &context) }
+        ) { store.load(key, for: $0, from: .peer(link), &context) }
         if token == nil { context.refuse(id, .overloaded, link) }
     }
 
@@ -113,14 +119,32 @@ extension Coordination {
     ) {
         context.pacer.notePeerRequest()
         switch work {
-        case .write(let link, let id, let wantsDurability, let record, let overwriter):
-            ReplicaService.takeWrite(
-                id, record, handle: handle, wantsDurability: wantsDurability,
-                overwriter: overwriter, link: link, &store, &context)
+        case .write(var write):
+            guard !ReplicaService.take(write, handle: handle, &store, &context) else { return }
+            write.fetches += 1
+            let isWaiting =
+                write.fetches <= ReplicaStore.fetchesMax
+                && awaitCells(
+                    for: .write(write), bytes: write.record.count, of: handle, from: write.node,
+                    &store, &context)
+            if !isWaiting { context.refuse(write.id, .overloaded, write.link) }
+        case .cellQuery(let link, let id, let query):
+            ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
         case .check(let link, let id, let fingerprint):
             ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
-        case .queue, .supersede: fatalError("it is no peer's request")
+        case .queue, .supersede, .copy: fatalError("it is no peer's request")
         }
+    }
+
+    /// Resumes `work` once the cells that the entry lacks have come from `node`; false without room.
+    mutating func awaitCells(
+        for work: StoreWaiters.Work, bytes: Int, of handle: CacheHandle, from node: NodeNumber,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        // The fetch has a timeout of its own, and no load has the number 0.
+        storeWaiters.add(work, bytes: bytes, nowNs: context.now.monotonicNs) {
+            store.awaitCells(of: handle, from: node, for: $0, &context) ? 0 : nil
+        } != nil
     }
 
     // MARK: Hints

@@ -59,7 +59,9 @@ extension Coordination {
                 handle: wantsReports && 2 * bounded.w > replicas.primaries ? handle : nil),
             key: command.request.key, record: record,
             deadlineNs: context.atLeastATick(command.deadlineNs), wantsReports: wantsReports,
-            order: context.counters.writes, replay: WriteRound.Replay(command, beside: writes.bytes)
+            order: context.counters.writes,
+            replay: WriteRound.Replay(command, beside: writes.bytes),
+            whole: ObjectPatch.isPatch(record) ? ObjectSnapshot(store.copy(of: handle)) : nil
         )
         replicate(consume round, of: handle, unreached, &store, &context)
     }

@@ -37,7 +37,9 @@ extension Coordination {
         let unused = round.replicas.fallbacks.filter { round.place(of: $0) == nil }
         // A coordinating fallback comes first, so that it always stores its own write.
         let fallback = unused.contains(own) ? own : unused.first { context.routing.canReach($0) }
-        if let fallback, !round.quorum.isDecided, newPlace < PlaceSet.placesMax {
+        if let fallback, !round.quorum.isDecided, newPlace < PlaceSet.placesMax,
+            let record = round.recordForFallback(at: place, sizeMax: context.settings.valueSizeMax)
+        {
             context.counters.sloppyWrites += 1
             var replaced = round.replicas.holderPlace(of: target) ?? place
             if injected(.countsStandInsForAll) { replaced = newPlace }
@@ -47,11 +49,13 @@ extension Coordination {
             }
             let wantsDurability = round.quorum.wantsDurability
             if fallback == own {
-                notices.post(round.hint(for: target, counting: (id, wantsDurability)), &context)
+                let write = (id, wantsDurability)
+                notices.post(
+                    .keepHint(round.key, record: record, target: target, write: write), &context)
             } else {
                 let hint = PeerMessage.hint(
                     id: id, target: target, key: PeerKey(round.key),
-                    wantsDurability: wantsDurability, record: round.record)
+                    wantsDurability: wantsDurability, record: record)
                 context.send(
                     hint, to: fallback, about: round.replicas, after: context.batches.holdForStores)
             }
@@ -149,9 +153,22 @@ extension Coordination {
 }
 
 extension WriteRound {
-    fileprivate func hint(
-        for target: NodeNumber, counting write: (id: UInt64, wantsDurability: Bool)? = nil
-    ) -> Coordination.Notice { .keepHint(key, record: record, target: target, write: write) }
+    /// How this node remembers that `target` has missed the write.
+    fileprivate func hint(for target: NodeNumber) -> Coordination.Notice {
+        whole == nil
+            ? .keepHint(key, record: record, target: target, write: nil)
+            : .missedWrite(key, target: target)
+    }
+
+    /// What a fallback keeps for a failed place. It cannot complete a patch, so it gets a large
+    /// collection whole, and only if the quorum depends on that.
+    fileprivate func recordForFallback(at place: Int, sizeMax: Int) -> [UInt8]? {
+        guard let whole else { return record }
+        var without = quorum
+        guard case .reject = without.apply(.failed(place)), whole.object.payloadSize <= sizeMax
+        else { return nil }
+        return whole.object.encoded()
+    }
 }
 
 extension [WriteRound] {
@@ -162,7 +179,7 @@ extension [WriteRound] {
         // By key: the dot that the next write backwards must have.
         var expected: [ObjectKey: Dot] = [:]
         let backwards = reversed().map { write in
-            guard let dot = (try? Object(decoding: write.record))?.latestDot(of: node) else {
+            guard let dot = (try? Object(headOfSent: write.record))?.latestDot(of: node) else {
                 return true
             }
             let latest =

@@ -9,33 +9,41 @@ internal import MartletRecords
 enum ReplicaService {
 
     /// Merges a write or a read repair, and responds once it is as durable as requested.
-    ///
-    /// - Parameter overwriter: the node that wants to know what the write does not supersede.
-    static func takeWrite(
-        _ id: UInt64, _ record: [UInt8], handle: CacheHandle, wantsDurability: Bool,
-        overwriter: NodeNumber?, link: LinkID, _ store: inout ReplicaStore,
+    /// Returns false, without a response, for a patch that this replica cannot complete.
+    static func take(
+        _ write: StoreWaiters.PeerWrite, handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
-    ) {
-        context.counters.replicaWrites += 1
-        guard let object = try? Object(decoding: record) else {
+    ) -> Bool {
+        switch store.receive(write.record, from: write.node, for: handle) {
+        case .incomplete: return false
+        case .delta(let delta): merge(delta, of: write, handle: handle, &store, &context)
+        case .corrupt:
             context.counters.corruptRecords += 1
-            return context.refuse(id, .corrupt, link)
+            context.refuse(write.id, .corrupt, write.link)
         }
+        context.counters.replicaWrites += 1
+        return true
+    }
+
+    @inline(__always)
+    private static func merge(
+        _ delta: Delta, of write: StoreWaiters.PeerWrite, handle: CacheHandle,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (id, link) = (write.id, write.link)
         var overwrite: Overwrite?
-        if let overwriter, store.withObject(handle, { $0.holdsMore(than: object.context) }) {
-            overwrite = Overwrite(leaving: object, by: overwriter)
+        if write.wantsReport, store.withObject(handle, { $0.holdsMore(than: delta.head.context) }) {
+            overwrite = Overwrite(leaving: delta.head, by: write.node)
         }
         let wasKnown = overwrite.map { overwrite in
             store.withObject(handle) { $0.context.contains(overwrite.dot) }
         }
-        if let refusal = store.merge(
-            Delta(head: object, headRecord: record), into: handle, .pushed, &context)
-        {
+        if let refusal = store.merge(delta, into: handle, .pushed, &context) {
             return context.refuse(id, PeerMessage.Refusal(refusal), link)
         }
         // The sender wants no response.
         guard id != 0 else { return }
-        let isDurable = context.settings.acknowledgesDurable || wantsDurability
+        let isDurable = context.settings.acknowledgesDurable || write.wantsDurability
         if isDurable { context.syncSoon() }
         var waits = isDurable
         if injected(.answersBeforeSync) { waits = false }
@@ -73,11 +81,42 @@ enum ReplicaService {
         var isDurable = context.settings.acknowledgesDurable
         if injected(.checksBeforeSync) { isDurable = false }
         let hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
-        let answer = store.withObject(handle) { object -> PeerMessage in
-            guard object.fingerprint != fingerprint else { return .same(id: id) }
-            return .differs(id: id, record: object.isUnknown ? [] : object.encoded())
+        var answer = PeerMessage.same(id: id)
+        if store.withObject(handle, { $0.fingerprint != fingerprint }) {
+            answer = .differs(id: id, record: record(for: id, fingerprint, handle, &store, context))
         }
         context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
+    }
+
+    @inline(never)
+    private static func record(
+        for id: UInt64, _ fingerprint: UInt64, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: ShardContext
+    ) -> [UInt8] {
+        let object = store.copy(of: handle)
+        guard !object.isUnknown else { return [] }
+        // Other background work has no usable copy to complete a patch with.
+        guard [nil, .inquiry].contains(BackgroundRequestKind(of: id)) else {
+            return object.encoded()
+        }
+        return store.record(of: object, in: handle, for: fingerprint, context)
+    }
+
+    /// Responds to a replica that lacks cells of a large collection.
+    static func sendCells(
+        _ query: [UInt8], _ id: UInt64, handle: CacheHandle, link: LinkID,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let query = try? CellQuery(decoding: query) else {
+            return context.refuse(id, .corrupt, link)
+        }
+        let record = store.record(in: handle, for: query, context)
+        context.counters.cellBytesSent += UInt64(record.count)
+        context.work.noteStored(bytes: record.count)
+        let hold = Hold(
+            batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
+        context.effects.append(
+            .answer(link, .differs(id: id, record: record), after: context.batches.left(of: hold)))
     }
 
     /// Why an unverified partition refuses a check; nil if it serves it.

@@ -58,6 +58,8 @@ struct WriteRound: InFlight {
     /// Greater for a later write.
     let order: UInt64
     let replay: Replay?
+    /// The object that was written, if `record` is a patch.
+    var whole: ObjectSnapshot?
     /// Other primaries that have acknowledged it with nothing to report.
     var plainAcknowledgements = 0
     var reports: [Report] = []

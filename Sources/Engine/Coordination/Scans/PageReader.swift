@@ -59,7 +59,7 @@ public struct PageReader {
 
     /// Whether the record has a live value of the scan's type; nil if it cannot be decoded.
     private func isShown(_ record: [UInt8]) -> Bool? {
-        guard var object = try? Object(decoding: record) else { return nil }
+        guard var object = try? Object(head: record) else { return nil }
         if object.latestStamp <= flushed { return false }
         object.dropEntries(upTo: flushed)
         return object.isLive(nowMs: nowMs) && (scan.type == nil || scan.type == object.typeName)

@@ -34,7 +34,7 @@ struct DigestedRecords: Sendable {
                 next += 1
             }
             guard next > 0, segments[next - 1] == segment else { continue }
-            guard let object = try? Object(decoding: record.value) else {
+            guard let object = try? Object(head: record.value) else {
                 CorruptionRepair.report(recordKey: record.key, &outbox, &context)
                 continue
             }

@@ -39,6 +39,8 @@ struct CorruptionRepair: MaintenanceJob {
         var intact: Int
         /// Whether background work waits for it.
         var isBackground: Bool
+        /// Clients do not wait for a retry.
+        let isRetry: Bool
         /// The merge of the copies so far.
         var object = Object()
         var copies = 0
@@ -49,12 +51,17 @@ struct CorruptionRepair: MaintenanceJob {
 
     /// Healthy replicas respond within a tick.
     private static let timeoutNs: UInt64 = 1_000_000_000
+    /// For the retry of a repair that has timed out: the key may be a large collection.
+    private static let retryTimeoutNs: UInt64 = 20_000_000_000
+    private static let timedOutMax = 64
     /// Repairs at once. A disk that returns nothing at all costs the others no more than this.
     private static let countMax = 1024
 
     var outbox = Outbox<MaintenanceNotice>()
     private(set) var wakeNs = UInt64.max
     private var repairs = RequestTable<Repair>(.rescue)
+    /// Keys whose last repair has timed out, oldest first.
+    private var timedOut: [ObjectKey] = []
 
     // MARK: Finding corruption
 
@@ -136,9 +143,15 @@ struct CorruptionRepair: MaintenanceJob {
         let isBackground = store.waitersAwaitingRepair(of: key).contains {
             $0.token.owner == .maintenance
         }
-        if let id = repairs.entries.first(where: { $0.pending.key == key })?.id {
-            if isBackground { repairs.update(id) { $0.isBackground = true } }
+        if let entry = repairs.entries.first(where: { $0.pending.key == key }) {
+            if isBackground { repairs.update(entry.id) { $0.isBackground = true } }
+            if entry.pending.isRetry { store.abandonClients(awaitingRepairOf: key, &context) }
             return
+        }
+        let isRetry = isBackground && timedOut.contains(key)
+        if isRetry {
+            timedOut.removeAll { $0 == key }
+            store.abandonClients(awaitingRepairOf: key, &context)
         }
         let replicas = context.routing.replicas(of: key)
         let others = replicas.nodes[..<replicas.primaries].filter {
@@ -150,9 +163,12 @@ struct CorruptionRepair: MaintenanceJob {
         }
         var needed = min(others.count, replicas.primaries / 2 + 1)
         if injected(.healsFromOne) { needed = 1 }
-        let deadlineNs = min(earliestNs, context.now.monotonicNs + Self.timeoutNs)
+        let nowNs = context.now.monotonicNs
+        let deadlineNs =
+            isRetry ? nowNs + Self.retryTimeoutNs : min(earliestNs, nowNs + Self.timeoutNs)
         let repair = Repair(
-            key: key, needed: needed, intact: others.count, isBackground: isBackground)
+            key: key, needed: needed, intact: others.count, isBackground: isBackground,
+            isRetry: isRetry)
         let message = FetchRequest(PeerKey(key), timeoutMs: context.remainingMs(until: deadlineNs))
             .message(id: repairs.issue(repair, to: reachable, deadlineNs: deadlineNs))
         for node in reachable { context.send(message, to: node, about: replicas) }
@@ -201,6 +217,11 @@ struct CorruptionRepair: MaintenanceJob {
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for entry in repairs.expire(context.now.monotonicNs) {
             for node in entry.waiting { context.noteTimeout(of: node) }
+            // The waiters had too little time left. Their retries might have no more.
+            if !entry.pending.isRetry, !entry.pending.isEnough {
+                timedOut = timedOut.suffix(Self.timedOutMax - 1) + [entry.pending.key]
+                outbox.post(.corruptionRepair(.restore(entry.pending.key)), &context)
+            }
             finish(entry, &store, &context)
         }
     }
@@ -229,5 +250,10 @@ extension FetchResponse {
         case .record(let record): try? Object(decoding: record)
         case .absent: Object()
         }
+    }
+
+    /// The same without the cells of a large collection.
+    var head: Object? {
+        if case .record(let record) = self { try? Object(headOfSent: record) } else { Object() }
     }
 }

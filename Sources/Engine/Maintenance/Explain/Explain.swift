@@ -117,7 +117,7 @@ struct Explain: MaintenanceJob {
         var copy = KeyDescription.Copy.unknown(.malformed)
         if let refusal = response.message.refusal {
             copy = .unknown(.refused(refusal))
-        } else if let fetched = FetchResponse(response.message), let object = fetched.object {
+        } else if let fetched = FetchResponse(response.message), let object = fetched.head {
             copy = fetched == .absent ? .none : .object(object)
         }
         update(response.id, &context.effects) { $0.note(copy, from: response.node) }

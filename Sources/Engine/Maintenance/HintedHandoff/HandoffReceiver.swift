@@ -8,10 +8,13 @@ internal import MartletRecords
 struct IncomingHandoff: InFlight {
     /// Where the response goes; nil for hints that this node has kept itself.
     let link: LinkID?
+    let node: NodeNumber
     let id: UInt64
     let entries: [HandoffEntry]
     /// The index of the next entry.
     var next = 0
+    /// How often that entry has waited for missing cells.
+    var fetches: UInt8 = 0
     var refused: [HandoffRefusal] = []
     /// The batch that holds the last of the stores.
     var batch: UInt64 = 0
@@ -24,7 +27,7 @@ struct IncomingHandoff: InFlight {
     /// Skips the next entry.
     fileprivate mutating func refuse(_ reason: PeerMessage.Refusal) {
         refused.append(HandoffRefusal(index: next, reason: reason))
-        next += 1
+        (next, fetches) = (next + 1, 0)
     }
 }
 
@@ -119,12 +122,25 @@ struct HandoffReceiver: MaintenanceJob {
                 return refuse(chunk, .overloaded, &context)
             }
             context.pacer.spend(entry.record.count + Pacer.recordCost)
-            guard let object = try? Object(decoding: entry.record) else {
+            var delta: Delta
+            switch store.receive(entry.record, from: handoff.node, for: handle) {
+            case .delta(let received): delta = received
+            case .corrupt:
                 context.counters.corruptRecords += 1
                 handoff.refuse(.corrupt)
                 continue
+            case .incomplete:
+                handoff.fetches += 1
+                _ = chunks.update(chunk) { $0 = handoff }
+                let waiter = KeyLoad.waiter(for: chunk, context.now)
+                if handoff.fetches <= ReplicaStore.fetchesMax,
+                    store.awaitCells(of: handle, from: handoff.node, for: waiter, &context)
+                {
+                    return
+                }
+                handoff.refuse(.overloaded)
+                continue
             }
-            var delta = Delta(head: object, headRecord: entry.record)
             // A purge waits for all hints, so older ones come from a directory that was restored.
             var mayBePurged = handoff.isHint
             if injected(.mergesThePast) { mayBePurged = false }
@@ -136,7 +152,7 @@ struct HandoffReceiver: MaintenanceJob {
             }
             if handoff.isHint { context.counters.hintsTaken += 1 }
             handoff.batch = max(handoff.batch, store.batch(of: handle))
-            handoff.next += 1
+            (handoff.next, handoff.fetches) = (handoff.next + 1, 0)
         }
         _ = remove(chunk)
         // The holder deletes a hint now, and it may have counted for a write's dw. Anti-entropy

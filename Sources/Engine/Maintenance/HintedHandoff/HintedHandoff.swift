@@ -212,7 +212,8 @@ struct HintedHandoff: MaintenanceJob {
         let id = chunks.issue(chunk, to: [node], deadlineNs: deadlineNs)
         context.pacer.spend(chunk.bytes)
         guard node != context.routing.node else {
-            let handoff = IncomingHandoff(link: nil, id: id, entries: entries)
+            let handoff = IncomingHandoff(
+                link: nil, node: context.routing.node, id: id, entries: entries)
             return outbox.post(.handoffReceiver(handoff), &context)
         }
         let replicas = context.routing.replicas(of: chunk.partition)

@@ -126,7 +126,7 @@ struct Cleanup: Sendable {
         for record in records {
             // A corrupt record is found and repaired when the partition is scrubbed.
             guard let key = record.objectKey, !context.routing.replicas(of: key).isStoredHere,
-                (try? Object(decoding: record.value)) != nil
+                (try? Object(head: record.value)) != nil
             else { continue }
             walk.hasFound = true
             context.pacer.spend(Pacer.recordCost)

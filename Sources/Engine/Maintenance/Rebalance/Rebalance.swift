@@ -146,6 +146,7 @@ struct Rebalance: MaintenanceJob {
         case .packed(let token, let records, let next):
             source.finish(token, records, next: next, &context)
         case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
+        case .assembled: fatalError("a load has been reported to a stream")
         }
     }
 

@@ -36,7 +36,11 @@ extension Salvage {
     /// A tombstone has no stamp and stays, since it may be younger than the flush. So does a record
     /// that cannot be decoded: it is unknown, not absent.
     public static func unflushed(_ record: [UInt8], _ flushed: Timestamp) -> [UInt8]? {
-        guard flushed > .zero, var object = try? Object(decoding: record) else { return record }
+        guard flushed > .zero, var object = try? Object(head: record) else { return record }
+        // A flush drops whole records, so an outline is from before it or from after it.
+        guard object.cellGeneration == nil else {
+            return object.latestStamp > flushed ? record : nil
+        }
         let count = object.eventCount
         object.dropEntries(upTo: flushed)
         guard object.eventCount < count else { return record }

@@ -1,3 +1,4 @@
+internal import MartletCausality
 internal import MartletConsensus
 internal import MartletEssentials
 internal import MartletMembership
@@ -12,6 +13,8 @@ public enum Salvage {
         _ family: Family, _ key: [UInt8], _ own: [UInt8]?, _ found: [UInt8]
     ) -> [UInt8]? {
         switch family {
+        // The head's hash shows whether it is the right version of the cell.
+        case .objects where RecordKey.head(ofCell: key.span) != nil: own ?? found
         case .objects: mergeObjects(own, found)
         case .meta: mergeFacts(key, own, found)
         // Delivering a hint again is harmless, and accounts are recounted.
@@ -23,8 +26,12 @@ public enum Salvage {
 
     /// The newer object's context includes what it has superseded.
     private static func mergeObjects(_ own: [UInt8]?, _ found: [UInt8]) -> [UInt8]? {
-        guard let other = try? Object(decoding: found) else { return nil }
-        guard let own, var object = try? Object(decoding: own) else { return found }
+        guard let other = try? Object(head: found) else { return nil }
+        guard let own, var object = try? Object(head: own) else { return found }
+        // Outlines cannot be merged. Both records are one replica's, so one has seen the other.
+        guard object.cellGeneration == nil, other.cellGeneration == nil else {
+            return object.context.includes(other.context) ? own : found
+        }
         _ = object.merge(other)
         return object.encoded()
     }

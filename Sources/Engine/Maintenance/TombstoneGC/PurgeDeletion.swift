@@ -100,7 +100,7 @@ struct PurgeDeletion: Sendable {
     {
         let position = RecordKey.position(of: record.key)
         guard !changes.mayHaveChanged(position, in: replicas.partition),
-            let object = try? Object(decoding: record.value)
+            let object = try? Object(head: record.value)
         else { return nil }
         let digest = object.digest(at: position)
         guard digest.isTombstone else {

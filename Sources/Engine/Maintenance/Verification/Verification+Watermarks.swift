@@ -218,7 +218,7 @@ extension PeerMessage {
     fileprivate var exchangedData: (id: UInt64, position: UInt64)? {
         switch self {
         case .write(let id, let key, _, _, _, _), .check(let id, let key, _, _),
-            .lock(let id, let key, _, _, _):
+            .lock(let id, let key, _, _, _), .cellsWanted(let id, let key, _):
             (id, key.position)
         // They are all of one partition.
         case .handoff(let id, let entries): (id, entries.first?.key.position ?? 0)

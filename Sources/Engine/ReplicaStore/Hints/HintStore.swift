@@ -404,6 +404,14 @@ struct HintStore: Sendable {
         markDirty(target, partition, &context)
     }
 
+    /// `target` has missed a write to a large collection. Anti-entropy sends it the changed cells,
+    /// where a hint would have to hold all of them.
+    mutating func noteMissedWrite(
+        of key: ObjectKey, by target: NodeNumber, _ context: inout ShardContext
+    ) {
+        reports.post(.dropped(target, context.routing.partition(of: key)), &context)
+    }
+
     /// `target` may lack writes that have no hint: anti-entropy must compare the partition.
     mutating func markDirty(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext

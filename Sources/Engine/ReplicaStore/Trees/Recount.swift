@@ -67,7 +67,7 @@ struct Recount: Sendable {
     mutating func read(_ last: Position, _ scans: inout RangeScans, _ context: inout ShardContext) {
         invariant(token == nil, "a recount has two scans in flight")
         let limits = ScanLimits(
-            entriesMax: context.settings.countedMax, bytesMax: Self.chunkBytesMax)
+            entriesMax: context.settings.countedMax, bytesMax: Self.chunkBytesMax, cells: .verified)
         context.pacer.spend(RangeScans.advanceCost)
         token = scans.begin(from: from, to: RecordKey.end(of: last), limits, &context)
     }
@@ -103,7 +103,7 @@ struct Recount: Sendable {
         .map { (segment: segmentOf($0.key), digest: $0.value) }
         for record in records where stored[record.key] == nil {
             // Every record is a head, so one that does not decode is corrupt.
-            guard let object = try? Object(decoding: record.value) else {
+            guard let object = try? Object(head: record.value) else {
                 findings.append(.corruptRecord(name: record.key))
                 continue
             }

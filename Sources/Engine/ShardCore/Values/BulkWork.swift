@@ -7,10 +7,11 @@ internal import MartletObjects
 internal import MartletPlacement
 public import MartletRecords
 
-/// Streaming work that runs on a worker, off the loop. `ShardEvent.bulkDone` has the result.
+/// Work that runs on a worker, off the loop. `ShardEvent.bulkDone` has the result.
 public enum BulkWork: Sendable {
     case pack(Packing)
     case load(Loading)
+    case assemble(Assembling)
 }
 
 /// What a worker reports of its `BulkWork`.
@@ -21,6 +22,7 @@ public enum BulkResult: Sendable {
     case packed(token: UInt64, PackedRecords?, next: [UInt8]?)
     /// - Parameter tally: nil unless all records were stored.
     case loaded(token: UInt64, StreamTally?)
+    case assembled(token: UInt64, AssemblyOutcome)
 }
 
 extension BulkWork {
@@ -29,6 +31,7 @@ extension BulkWork {
         switch self {
         case .pack(let packing): .packed(token: packing.token, nil, next: nil)
         case .load(let loading): .loaded(token: loading.token, nil)
+        case .assemble(let assembling): .assembled(token: assembling.token, .overloaded)
         }
     }
 }
@@ -105,7 +108,7 @@ public struct StreamTally: Sendable {
         var sound: [PackedRecords.Place] = []
         var last = lastKey[...]
         for place in chunk.places {
-            // Only heads are taken: anti-entropy brings whatever is left out.
+            // Only whole objects are taken: anti-entropy brings whatever is left out.
             guard let position = RecordKey.position(ofHeadIn: bytes, at: place.key),
                 partitioning.partition(of: position) == partition,
                 last.lexicographicallyPrecedes(bytes[place.key]),
@@ -132,7 +135,7 @@ public struct StreamTally: Sendable {
     private mutating func accepts(_ object: Object) -> Bool {
         let stamp = object.latestStamp
         guard stamp <= stampLimit,
-            flushed == .zero || !object.containsEvent(where: { $0.stamp <= flushed })
+            flushed == .zero || !object.hasEvent(upTo: flushed)
         else { return false }
         latestStamp = max(latestStamp, stamp)
         return true

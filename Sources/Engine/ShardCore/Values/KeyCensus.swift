@@ -25,7 +25,7 @@ public struct KeyCensus: Sendable {
 
     /// Counts a record, unless it is corrupt.
     public mutating func add(_ record: [UInt8], in database: Database) {
-        guard var object = try? Object(decoding: record) else { return add(.over, in: database) }
+        guard var object = try? Object(head: record) else { return add(.over, in: database) }
         object.dropEntries(upTo: flushed)
         add(object.lifetime, in: database)
     }

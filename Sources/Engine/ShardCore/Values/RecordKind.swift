@@ -8,7 +8,7 @@ package import MartletRecords
 /// kind makes the compiler list every place that has to handle it.
 enum RecordKind {
     case head(ObjectKey)
-    /// Malformed, or of a kind that this build does not write.
+    /// Malformed, or a cell, which scans skip.
     case unknown
 
     init(of name: [UInt8]) { self = (try? RecordKey.parseHead(name)).map(Self.head) ?? .unknown }
@@ -46,7 +46,7 @@ extension Object {
 
     /// `.none` for a corrupt record.
     package static func digest(of record: Record) -> KeyMark {
-        guard let object = try? Object(decoding: record.value) else { return .none }
+        guard let object = try? Object(head: record.value) else { return .none }
         return object.digest(at: RecordKey.position(of: record.key))
     }
 }

@@ -1,0 +1,123 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// A large collection and the replica that its missing cells are fetched from.
+struct CellSource: Sendable, Equatable {
+    let key: ObjectKey
+    let node: NodeNumber
+}
+
+/// The waiters whose patches this replica cannot complete, and what has been fetched for them.
+struct CellWaiters: Sendable {
+    /// A replica that is further behind refuses writes, and anti-entropy repairs it.
+    fileprivate static let sourcesMax = 256
+    fileprivate static let waitersMax = 16_384
+    /// For a waiter that has to wait for the pacer too.
+    fileprivate static let keptNs: UInt64 = 2_000_000_000
+
+    /// Oldest first.
+    fileprivate var waiting: [(source: CellSource, waiters: [LoadWaiter], bytes: Int)] = []
+    fileprivate var fetched: [(source: CellSource, delta: Delta, untilNs: UInt64)] = []
+    /// The fetches to start.
+    var wanted = Outbox<CellSource>()
+
+    /// Takes the waiters at such positions. The caller cancels their fetches.
+    mutating func cancel(at isConcerned: (Position) -> Bool) -> [LoadWaiter] {
+        fetched.removeAll { isConcerned($0.source.key.position) }
+        defer { waiting.removeAll { isConcerned($0.source.key.position) } }
+        return waiting.filter { isConcerned($0.source.key.position) }.flatMap(\.waiters)
+    }
+
+    func isAwaited(_ source: CellSource) -> Bool { waiting.contains { $0.source == source } }
+
+    mutating func tick(nowNs: UInt64) {
+        if !fetched.isEmpty { fetched.removeAll { $0.untilNs <= nowNs } }
+    }
+}
+
+/// Receiving records that may be patches or outlines.
+extension ReplicaStore {
+    /// How often a waiter's cells are fetched. The sender may write more during a fetch.
+    static let fetchesMax: UInt8 = 3
+
+    enum Received {
+        case delta(Delta)
+        /// This replica is too far behind: call `awaitCells`, and then try again.
+        case incomplete
+        case corrupt
+    }
+
+    /// Decodes a record that `node` has sent for the entry.
+    @inline(__always)
+    mutating func receive(_ record: [UInt8], from node: NodeNumber, for handle: CacheHandle)
+        -> Received
+    {
+        guard !ObjectPatch.isPatch(record) else { return complete(record, from: node, for: handle) }
+        guard let object = try? Object(decoding: record) else { return .corrupt }
+        return .delta(Delta(head: object, headRecord: record))
+    }
+
+    @inline(never)
+    private mutating func complete(
+        _ record: [UInt8], from node: NodeNumber, for handle: CacheHandle
+    )
+        -> Received
+    {
+        guard let patch = try? ObjectPatch(decoding: record) else { return .corrupt }
+        if let delta = withObject(handle, { Delta(patch, completedWith: $0) }) {
+            return .delta(delta)
+        }
+        // What was fetched is a later state of the same replica.
+        let source = CellSource(key: withEntry(handle) { $0.key }, node: node)
+        let index = cellWaiters.fetched.firstIndex {
+            $0.source == source && $0.delta.head.context.includes(patch.head.context)
+        }
+        return index.map { .delta(cellWaiters.fetched.remove(at: $0).delta) } ?? .incomplete
+    }
+
+    /// Queues a waiter until the entry's missing cells have come from `node`. Returns false if too
+    /// much waits. The result is reported like that of a load.
+    mutating func awaitCells(
+        of handle: CacheHandle, from node: NodeNumber, for waiter: LoadWaiter,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard !isFallbackCopy(handle) else { return false }
+        let source = CellSource(key: withEntry(handle) { $0.key }, node: node)
+        guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
+            guard cellWaiters.waiting.count < CellWaiters.sourcesMax else { return false }
+            cellWaiters.waiting.append((source, [waiter], waiter.bytes))
+            cellWaiters.wanted.post(source, &context)
+            return true
+        }
+        guard cellWaiters.waiting[index].waiters.count < CellWaiters.waitersMax,
+            cellWaiters.waiting.reduce(0, { $0 + $1.bytes }) < context.settings.parkedBytesMax
+        else { return false }
+        cellWaiters.waiting[index].waiters.append(waiter)
+        cellWaiters.waiting[index].bytes += waiter.bytes
+        return true
+    }
+
+    /// Ends a fetch. The waiters merge the result themselves, each by its own rules.
+    ///
+    /// - Parameter delta: nil if the fetch has failed.
+    mutating func finishFetch(
+        from source: CellSource, _ delta: Delta?, _ context: inout ShardContext
+    ) {
+        guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
+            fatalError("nothing waits for the fetched cells")
+        }
+        let waiters = cellWaiters.waiting.remove(at: index).waiters
+        var outcome = LoadResult.Outcome.failed(.refused)
+        if let delta, let handle = peek(source.key) {
+            cellWaiters.fetched.removeAll { $0.source == source }
+            cellWaiters.fetched.append(
+                (source, delta, context.now.monotonicNs + CellWaiters.keptNs))
+            pin(handle)
+            outcome = .loaded(handle)
+        }
+        reports.post(LoadResult(key: source.key, outcome: outcome, waiters: waiters), &context)
+    }
+}

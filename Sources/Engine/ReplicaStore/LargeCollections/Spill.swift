@@ -1,0 +1,75 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+
+/// What the cache keeps beside a collection that has a record for each cell.
+struct Spill: Sendable {
+    /// One store of the object: which cells the events outside `base` have touched.
+    private struct Step: Sendable {
+        let base: CausalContext
+        /// Of the object before the step.
+        let fingerprint: UInt64
+        let names: [CellName]
+        let size: Int
+    }
+
+    private struct State: Sendable {
+        var stored: Object
+        let generation: UInt64
+        let prefix: [UInt8]
+        var journal: ArraySlice<Step> = []
+        var journalSize = 0
+    }
+
+    /// Enough for the writes that arrive while a new replica receives a million cells.
+    private static let journalSizeMax = 8 << 20
+    private static let journalSizeMin = 2 << 10
+
+    /// Exactly one element: a copy-on-write box of the size of a pointer.
+    private var state: [State]
+
+    init(_ stored: Object, generation: UInt64, prefix: [UInt8]) {
+        state = [State(stored: stored, generation: generation, prefix: prefix)]
+    }
+
+    /// The object that the records hold.
+    var stored: Object { state[0].stored }
+    var generation: UInt64 { state[0].generation }
+    /// Of the keys of its cell records.
+    var prefix: [UInt8] { state[0].prefix }
+    var journalSize: Int { state[0].journalSize }
+
+    /// Notes that the records now hold `object`.
+    ///
+    /// - Parameter names: every cell that the object's new events have touched, including those
+    ///   that were added and removed again; nil if that is unknown, which ends the journal.
+    mutating func advance(to object: Object, touching names: [CellName]?) {
+        let before = exchange(&state[0].stored, with: object)
+        guard let names else { return (state[0].journal, state[0].journalSize) = ([], 0) }
+        let size = names.reduce(160) { $0 + 64 + $1.size }
+        state[0].journal.append(
+            Step(base: before.context, fingerprint: before.fingerprint, names: names, size: size))
+        state[0].journalSize += size
+        let sizeMax = min(max(object.memorySize / 4, Self.journalSizeMin), Self.journalSizeMax)
+        while state[0].journalSize > sizeMax, let oldest = state[0].journal.popFirst() {
+            state[0].journalSize -= oldest.size
+        }
+    }
+
+    /// The patch for a replica that holds an earlier version; nil if the journal lacks it.
+    func patch(since fingerprint: UInt64) -> [UInt8]? {
+        state[0].journal.lastIndex { $0.fingerprint == fingerprint }.map(patch(fromStep:))
+    }
+
+    /// The same for a replica that has seen `context`.
+    func patch(since context: CausalContext) -> [UInt8]? {
+        state[0].journal.lastIndex { context.includes($0.base) }.map(patch(fromStep:))
+    }
+
+    private func patch(fromStep index: Int) -> [UInt8] {
+        let steps = state[0].journal[index...]
+        return ObjectPatch.encode(
+            outline: stored.outline(), base: steps[index].base,
+            CellChanges(steps.flatMap(\.names), of: stored))
+    }
+}

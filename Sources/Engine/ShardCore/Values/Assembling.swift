@@ -1,0 +1,44 @@
+public import MartletObjects
+public import MartletRecords
+
+/// Reads the cell records of a large collection. Pass each record of `start..<end` to `add`.
+public struct Assembling: Sendable {
+    /// The number of the load that waits for it.
+    let token: UInt64
+    public let start: [UInt8]
+    public let end: [UInt8]
+    private var assembly: CellAssembly
+
+    /// Nil unless the record is a readable outline.
+    public init?(head name: [UInt8], _ record: [UInt8], token: UInt64 = 0) {
+        guard Object.isOutline(record: record.span), let outline = try? Object(head: record),
+            let generation = outline.cellGeneration
+        else { return nil }
+        self.token = token
+        start = RecordKey.cells(ofHead: name, generation: generation)
+        end = RecordKey.end(ofCells: start)
+        assembly = CellAssembly(outline: outline, prefixSize: start.count)
+    }
+
+    public var readToken: ReadToken { ReadToken(.objects, token) }
+
+    /// Returns false if the record is corrupt.
+    public mutating func add(key: Span<UInt8>, value: Span<UInt8>) -> Bool {
+        assembly.add(key: key, value: value)
+    }
+
+    /// Nil if a cell is missing or corrupt.
+    public var object: Object? { assembly.finish() }
+
+    /// - Parameter isRead: whether the storage could read the range.
+    public func result(isRead: Bool) -> BulkResult {
+        .assembled(token: token, isRead ? object.map { .whole($0) } ?? .unreadable : .unreadable)
+    }
+}
+
+/// The result of `Assembling`.
+public enum AssemblyOutcome: Sendable {
+    case whole(Object)
+    case unreadable
+    case overloaded
+}

@@ -1,0 +1,268 @@
+internal import MartletEssentials
+
+/// A sorted sequence of items in a persistent B+ tree, with access by name and by rank.
+///
+/// Nodes are immutable, and a change copies one path. So a snapshot costs nothing, and two versions
+/// are compared in time proportional to their difference.
+struct PackedTree: Sendable {
+    /// A leaf has items, and any other node has branches.
+    final class Node: Sendable {
+        let items: PackedItems
+        let branches: [Branch]
+
+        init(_ items: PackedItems, _ branches: [Branch]) {
+            self.items = items
+            self.branches = branches
+        }
+    }
+
+    /// A subtree, with what its parent needs to know without visiting it. It is never empty.
+    struct Branch: Sendable {
+        let node: Node
+        let firstKey: UInt64
+        /// The wrapping sum of its items' hashes.
+        let hash: UInt64
+        let count: Int
+        /// 0 for a leaf.
+        let height: Int
+
+        init(leaf items: PackedItems) {
+            node = Node(items, [])
+            (firstKey, hash) = (items.key(at: 0), items.hashSum(of: items.indices))
+            (count, height) = (items.count, 0)
+        }
+
+        init(_ branches: [Branch]) {
+            node = Node(PackedItems(), branches)
+            (firstKey, height) = (branches[0].firstKey, branches[0].height + 1)
+            hash = branches.indices.reduce(0) { $0 &+ branches[$1].hash }
+            count = branches.indices.reduce(0) { $0 + branches[$1].count }
+        }
+    }
+
+    static let leafCountMax = 48
+    static let leafSizeMax = 4 << 10
+    static let branchesMax = 16
+
+    private(set) var root: Branch?
+
+    init() {}
+
+    /// - Parameter items: sorted, without repetition.
+    init(_ items: PackedItems) { setRoot(over: Self.leaves(of: items)) }
+
+    var count: Int { root?.count ?? 0 }
+    var isEmpty: Bool { root == nil }
+    var indices: Range<Int> { 0..<count }
+    /// Equal for trees with the same items, whatever their shapes.
+    var hash: UInt64 { root?.hash ?? 0 }
+
+    // MARK: Reading
+
+    subscript(rank: Int) -> PackedItem {
+        guard var node = root?.node, indices.contains(rank) else { fatalError("rank out of range") }
+        var rank = rank
+        while !node.branches.isEmpty {
+            var index = 0
+            while rank >= node.branches[index].count {
+                rank -= node.branches[index].count
+                index += 1
+            }
+            node = node.branches[index].node
+        }
+        return node.items[rank]
+    }
+
+    /// The rank that an item with this key and name has or would get, and the item if it exists.
+    func find(key: UInt64, name: ArraySlice<UInt8>) -> (rank: Int, item: PackedItem?) {
+        guard var node = root?.node else { return (0, nil) }
+        var rank = 0
+        while !node.branches.isEmpty {
+            let branches = node.branches
+            let next = (1..<branches.count).partitionPoint { index in
+                guard branches[index].firstKey == key else { return branches[index].firstKey < key }
+                return !name.lexicographicallyPrecedes(Self.firstName(in: branches[index].node))
+            }
+            for index in 0..<next - 1 { rank += branches[index].count }
+            node = branches[next - 1].node
+        }
+        let index = node.items.lowerBound(key: key, name: name)
+        let isFound =
+            index < node.items.count && node.items.key(at: index) == key
+            && node.items.name(at: index) == name
+        return (rank + index, isFound ? node.items[index] : nil)
+    }
+
+    /// The number of items with a lower key.
+    func count(below key: UInt64) -> Int { find(key: key, name: []).rank }
+
+    func count(upTo key: UInt64) -> Int { key == .max ? count : count(below: key + 1) }
+
+    func ranks(of keys: ClosedRange<UInt64>) -> Range<Int> {
+        count(below: keys.lowerBound)..<count(upTo: keys.upperBound)
+    }
+
+    private static func firstName(in node: Node) -> ArraySlice<UInt8> {
+        node.branches.isEmpty ? node.items.name(at: 0) : firstName(in: node.branches[0].node)
+    }
+
+    func hashSum(of ranks: Range<Int>) -> UInt64 {
+        var sum: UInt64 = 0
+        _ = visit(
+            root, ranks,
+            skips: {
+                sum &+= $0.hash
+                return true
+            }
+        ) { items, range in
+            sum &+= items.hashSum(of: range)
+            return true
+        }
+        return sum
+    }
+
+    func forEach(in ranks: Range<Int>, _ body: (PackedItem) -> Void) {
+        _ = contains(in: ranks) {
+            body($0)
+            return false
+        }
+    }
+
+    func contains(in ranks: Range<Int>, where isWanted: (PackedItem) -> Bool) -> Bool {
+        !visit(root, ranks) { items, range in !range.contains { isWanted(items[$0]) } }
+    }
+
+    func map<Result>(_ ranks: Range<Int>, _ transform: (PackedItem) -> Result) -> [Result] {
+        var results: [Result] = []
+        results.reserveCapacity(ranks.count)
+        forEach(in: ranks) { results.append(transform($0)) }
+        return results
+    }
+
+    /// Visits the leaves' parts of `ranks` in order, until `body` returns false.
+    ///
+    /// - Parameter skips: is offered each subtree that lies wholly in `ranks`.
+    private func visit(
+        _ branch: Branch?, _ ranks: Range<Int>, skips: (Branch) -> Bool = { _ in false },
+        _ body: (PackedItems, Range<Int>) -> Bool
+    ) -> Bool {
+        guard let branch, !ranks.isEmpty else { return true }
+        if ranks.count == branch.count, skips(branch) { return true }
+        guard branch.height > 0 else { return body(branch.node.items, ranks) }
+        var offset = 0
+        let branches = branch.node.branches
+        for index in branches.indices where offset < ranks.upperBound {
+            let part = ranks.clamped(to: offset..<offset + branches[index].count)
+            if !part.isEmpty, !visit(branches[index], part.shifted(by: -offset), skips: skips, body)
+            {
+                return false
+            }
+            offset += branches[index].count
+        }
+        return true
+    }
+
+    // MARK: Writing
+
+    /// Replaces the items at `ranks`. The caller keeps the order.
+    mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
+        invariant(ranks.clamped(to: indices) == ranks, "ranks out of range")
+        setRoot(over: root.map { Self.splice($0, ranks, new) } ?? Self.leaves(of: new))
+    }
+
+    private mutating func setRoot(over branches: InlineFirst<Branch>) {
+        var branches = branches
+        while branches.count > 1 { branches = Self.parents(of: Array(branches)) }
+        root = branches.first
+        while let only = root, only.node.branches.count == 1 { root = only.node.branches[0] }
+    }
+
+    /// Returns the subtrees that take the place of `branch`, at the same height.
+    private static func splice(_ branch: Branch, _ ranks: Range<Int>, _ new: PackedItems)
+        -> InlineFirst<Branch>
+    {
+        guard branch.height > 0 else {
+            let old = branch.node.items
+            var items = PackedItems(
+                count: old.count - ranks.count + new.count,
+                size: old.size - old.size(of: ranks) + new.size)
+            items.append(0..<ranks.lowerBound, of: old)
+            items.append(new.indices, of: new)
+            items.append(ranks.upperBound..<old.count, of: old)
+            return leaves(of: items)
+        }
+        let old = branch.node.branches
+        var (first, offset) = (0, 0)
+        while first < old.count - 1, ranks.lowerBound >= offset + old[first].count {
+            offset += old[first].count
+            first += 1
+        }
+        var (last, end) = (first, offset + old[first].count)
+        var parts = splice(old[first], ranks.clamped(to: offset..<end).shifted(by: -offset), new)
+        while ranks.upperBound > end {
+            last += 1
+            let removed = ranks.upperBound - end
+            if removed < old[last].count { parts += splice(old[last], 0..<removed, PackedItems()) }
+            end += old[last].count
+        }
+        var branches: [Branch] = []
+        branches.reserveCapacity(old.count + parts.count - 1)
+        branches += old[..<first]
+        parts.forEach { branches.append($0) }
+        branches += old[(last + 1)...]
+        if ranks.count > new.count, branches.count > 1 {
+            let left = min(first, branches.count - 2)
+            if let both = union(branches[left], branches[left + 1]) {
+                branches.replaceSubrange(left...left + 1, with: CollectionOfOne(both))
+            }
+        }
+        return parents(of: branches)
+    }
+
+    /// One node for two neighbors that together fill at most half of one.
+    private static func union(_ left: Branch, _ right: Branch) -> Branch? {
+        guard left.height == 0 else {
+            let count = left.node.branches.count + right.node.branches.count
+            return count <= branchesMax / 2 ? Branch(left.node.branches + right.node.branches) : nil
+        }
+        guard left.count + right.count <= leafCountMax / 2,
+            left.node.items.size + right.node.items.size <= leafSizeMax / 2
+        else { return nil }
+        var items = left.node.items
+        items.append(0..<right.count, of: right.node.items)
+        return Branch(leaf: items)
+    }
+
+    private static func leaves(of items: PackedItems) -> InlineFirst<Branch> {
+        var leaves = InlineFirst<Branch>()
+        func split(_ range: Range<Int>) {
+            let size = items.size(of: range)
+            guard range.count == 1 || range.count <= leafCountMax && size <= leafSizeMax else {
+                split(range.prefix(range.count / 2))
+                return split(range.dropFirst(range.count / 2))
+            }
+            guard range.count < items.count else { return leaves.append(Branch(leaf: items)) }
+            var part = PackedItems(count: range.count, size: size)
+            part.append(range, of: items)
+            leaves.append(Branch(leaf: part))
+        }
+        if !items.isEmpty { split(items.indices) }
+        return leaves
+    }
+
+    private static func parents(of branches: [Branch]) -> InlineFirst<Branch> {
+        var parents = InlineFirst<Branch>()
+        let count = (branches.count + branchesMax - 1) / branchesMax
+        for part in 0..<count {
+            let range = branches.count * part / count..<branches.count * (part + 1) / count
+            parents.append(Branch(count == 1 ? branches : Array(branches[range])))
+        }
+        return parents
+    }
+}
+
+extension Range<Int> {
+    fileprivate func shifted(by offset: Int) -> Range<Int> {
+        lowerBound + offset..<upperBound + offset
+    }
+}

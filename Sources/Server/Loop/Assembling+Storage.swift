@@ -1,0 +1,22 @@
+internal import MartletEngine
+internal import MartletObjects
+internal import MartletRecords
+internal import MartletStorage
+
+extension Assembling {
+    /// Reads the cell records. Blocks: never on a loop.
+    mutating func read(from storage: any StorageEngine) throws(StorageError) {
+        _ = try storage.scan(.objects, from: start, to: end, limits: .everyRecord) {
+            add(key: $0, value: $1)
+        }
+    }
+}
+
+extension StorageEngine {
+    /// The object of a head record that is an outline; nil if its cells do not match it.
+    func assemble(_ head: Record) throws(StorageError) -> Object? {
+        var assembling = Assembling(head: head.key, head.value)
+        try assembling?.read(from: self)
+        return assembling?.object
+    }
+}
