@@ -115,6 +115,16 @@ let rocksDB =
     ? ["rocksdb", "lz4", "zstd", "xxhash"]
     : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
 
+/// Lua is linked statically, so that `Sources/CLua` can replace cjson's buffer and wrap the
+/// `sprintf` family. `-z now` keeps a script from being suspended inside the dynamic loader.
+let luaLibraries = [":liblua5.1-cjson.a", ":liblua5.1-bitop.a", ":liblua5.1.a", "crypto", "m"]
+let luaLinkerFlags =
+    ["-z", "now"]
+    + ["sprintf", "snprintf", "__sprintf_chk", "__snprintf_chk"].map { "--wrap=" + $0 }
+let lua: [LinkerSetting] =
+    luaLibraries.map { .linkedLibrary($0) }
+    + [.unsafeFlags(luaLinkerFlags.flatMap { ["-Xlinker", $0] })]
+
 let package = Package(
     name: "martlet",
     products: [
@@ -129,10 +139,12 @@ let package = Package(
     targets: [
         // C libraries, all from Debian's packages.
         system("CRocksDB", package: "librocksdb-dev"),
-        // The only code that is not Swift: what the C API of RocksDB leaves out.
+        // What the C API of RocksDB leaves out.
         .target(
             name: module("CRocksDBEvents"), path: "Sources/CRocksDBEvents",
             linkerSettings: rocksDB.map { .linkedLibrary($0) }),
+        // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
+        .target(name: module("CLua"), path: "Sources/CLua", linkerSettings: lua),
         system("CLinux", package: "libc6-dev"),
         system("CUV", pkgConfig: "libuv", package: "libuv1-dev"),
         system("CXXHash", pkgConfig: "libxxhash", package: "libxxhash-dev"),
@@ -193,6 +205,7 @@ let package = Package(
         shared("TLS"),
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials", "TLS"]),
         library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
+        library("Scripting", ["CLua", "Essentials", "RESP"]),
         library("Logging", ["Essentials", "Platform"]),
         library(
             "Settings",
@@ -299,6 +312,7 @@ let package = Package(
         tests(
             "StorageTests",
             ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
+        tests("ScriptingTests", ["RESP", "Scripting"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(

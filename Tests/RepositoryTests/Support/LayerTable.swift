@@ -11,7 +11,7 @@ struct LayerTable {
     let edges = ["Platform", "Storage", "TLS"]
     /// Above the pure targets, lowest first.
     private let shell = [
-        "Logging", "Settings", "Admin",
+        "Scripting", "Logging", "Settings", "Admin",
         "Server", "Simulator", "MartletClient", "MartletClientFoundation",
         "martlet", "martletctl", "martlet-bench", "martlet-dump", "martlet-sim",
     ]
