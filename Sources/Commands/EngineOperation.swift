@@ -14,6 +14,9 @@ public enum EngineOperation: Sendable, Equatable {
     case idleTime
     /// The commands between `MULTI` and `EXEC`.
     indirect case transaction(SlotTransaction)
+    indirect case step(TransactionStep)
+    /// Evaluated like any read: see `OptimisticRead`.
+    case optimisticRead(sinceMs: UInt64)
 }
 
 extension KeyOperation {

@@ -8,7 +8,7 @@ struct KeyOperation: Sendable {
 
     /// Properties that most commands do not have.
     struct Traits: OptionSet, Sendable {
-        let rawValue: UInt8
+        let rawValue: UInt16
 
         /// Does not reset the key's idle time.
         static let noAccess = Traits(rawValue: 1 << 0)
@@ -24,6 +24,9 @@ struct KeyOperation: Sendable {
         static let undoesRemoval = Traits(rawValue: 1 << 5)
         /// May visit every element of a collection, however small its reply is.
         static let searchesCollection = Traits(rawValue: 1 << 6)
+        /// Takes its key's lock in every consistency mode.
+        static let alwaysLocks = Traits(rawValue: 1 << 7)
+        static let isTransactionStep = Traits(rawValue: 1 << 8)
     }
 
     let kind: Operation.Kind

@@ -50,7 +50,9 @@ public struct KeyRequest: Sendable, Equatable {
     /// Separates a forwarded command from its database.
     public static func split(forwarded arguments: [[UInt8]]) -> (Database, [[UInt8]]) {
         guard arguments.count > 2, arguments[0] == databaseName,
-            let database = Int64(decimal: arguments[1]).flatMap({ Database($0) })
+            let database = Int64(decimal: arguments[1]).flatMap({
+                $0 == Database.system.number ? Database.system : Database($0)
+            })
         else { return (.zero, arguments) }
         return (database, Array(arguments[2...]))
     }

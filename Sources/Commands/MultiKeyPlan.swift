@@ -31,6 +31,12 @@ protocol MultiKeyCommand: Sendable {
     /// What a `BlockingCommand` waits for; nil for any other.
     var wait: BlockingWait? { get }
 
+    /// Whether it can be a `TransactionBody`, or a part of one; true by default.
+    var mayRunInTransaction: Bool { get }
+
+    /// The keys of a blocking command whose attempts must each be atomic; none by default.
+    var keysOfAttempt: [[UInt8]] { get }
+
     /// Tells the command its connection's database, before the first step. Most need not know.
     mutating func select(_ database: Database)
 }
@@ -43,14 +49,16 @@ extension MultiKeyCommand {
     var wrongTypeReply: Reply? { nil }
     var namedDatabase: Database? { nil }
     var wait: BlockingWait? { nil }
+    var mayRunInTransaction: Bool { true }
+    var keysOfAttempt: [[UInt8]] { [] }
     func select(_: Database) {}
 }
 
 /// Runs a multi-key command.
 ///
-/// Keys may live on different nodes, so nothing is atomic across them: another client can see some
-/// keys written and others not yet, and a plan that fails halfway is not rolled back. The error
-/// reply says so if the command was partly applied.
+/// By itself nothing is atomic across its keys: another client can see some keys written and others
+/// not yet, and a plan that fails halfway is not rolled back. The error reply says so if the command
+/// was partly applied. In `ordered` mode sessions run it inside a `Transaction`.
 public struct MultiKeyPlan: Sendable {
     public enum Step: Sendable, Equatable {
         /// Requests that may run concurrently, except that those on one key keep their order.
@@ -68,7 +76,7 @@ public struct MultiKeyPlan: Sendable {
     }
 
     /// The options of `DCALL`, which apply to every request.
-    var consistency: ConsistencyOverride?
+    public internal(set) var consistency: ConsistencyOverride?
     private var command: any MultiKeyCommand
     /// Whether the requests in flight may write, and whether an earlier one has written.
     private var isWriting = false
@@ -91,6 +99,18 @@ public struct MultiKeyPlan: Sendable {
     /// What the command waits for if it finds nothing; nil if it does not block.
     public var wait: BlockingWait? { command.wait }
 
+    /// Whether it can be a part of a `Transaction`.
+    public var mayRunInTransaction: Bool { command.mayRunInTransaction }
+
+    /// The keys of a blocking command whose attempts must each be atomic.
+    public var keysOfAttempt: [[UInt8]] { command.keysOfAttempt }
+
+    /// Whether it is a `Transaction`.
+    public var isTransaction: Bool { command is Transaction }
+
+    /// What is left to do for a `Transaction` that has finished.
+    public var aftermath: Transaction.Aftermath? { (command as? Transaction)?.aftermath }
+
     /// A copy of a blocking plan that has not begun, which tries only `keys`.
     ///
     /// - Parameter isRetry: whether the client has waited.
@@ -100,8 +120,8 @@ public struct MultiKeyPlan: Sendable {
         return plan
     }
 
-    /// Tells a blocking plan that its client has gone.
-    public mutating func abandon() { updateBlocking { $0.abandon() } }
+    /// Tells a blocking plan that its client has gone. A transaction runs to its end.
+    public mutating func abandon() { if !isTransaction { updateBlocking { $0.abandon() } } }
 
     private mutating func updateBlocking(_ change: (inout any BlockingCommand) -> Void) {
         guard var blocking = command as? any BlockingCommand else {

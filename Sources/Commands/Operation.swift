@@ -113,6 +113,17 @@ public enum Operation: Sendable, Equatable {
     /// Whether it may visit every element of a collection, however small its reply is.
     public var searchesCollection: Bool { traits.contains(.searchesCollection) }
 
+    /// Whether it takes its key's lock in every consistency mode.
+    public var alwaysLocks: Bool { traits.contains(.alwaysLocks) }
+
+    /// Nil for any other operation.
+    public var transactionStep: TransactionStep? {
+        guard traits.contains(.isTransactionStep), case .step(let step) = engineOperation else {
+            return nil
+        }
+        return step
+    }
+
     /// Whether it is the commands of a `MULTI` block.
     public var isTransaction: Bool {
         if case .transaction = engineOperation { true } else { false }

@@ -197,6 +197,12 @@ public enum InjectedBug: CaseIterable, Sendable {
     case expiresUnseenIncrements
     /// A merge of concurrent collections keeps the elements of one side only.
     case mergeDropsConcurrentAdds
+    /// Reads do not wait for a transaction on their key.
+    case readsPassTransactions
+    /// A transaction waits for its keys in any order.
+    case transactionsAlwaysWait
+    /// The locks of a transaction whose driver has failed are dropped without recovering it.
+    case dropsLocksOfLostDrivers
     /// A replica completes a patch although it lacks the writes before it.
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.

@@ -52,9 +52,9 @@ extension PeerMessage {
         case .check(let id, let key, let fingerprint, let patienceMs):
             Self.encode(Kind.check, id, patienceMs, key, into: &bytes)
             bytes.appendLittleEndian(fingerprint)
-        case .lock(let id, let key, let isExclusive, let fingerprint, let patienceMs):
+        case .lock(let id, let key, let mode, let fingerprint, let patienceMs):
             Self.encode(Kind.lock, id, patienceMs, key, into: &bytes)
-            bytes.append(isExclusive ? 1 : 0)
+            mode.encode(into: &bytes)
             bytes.appendLittleEndian(fingerprint)
         case .unlock(let id, let key):
             bytes.append(Kind.unlock)
@@ -233,10 +233,10 @@ extension PeerMessage {
         case Kind.lock:
             let patienceMs = try reader.readPatience()
             let key = try PeerKey(from: &reader)
-            let isExclusive = try reader.readFlag()
+            let mode = try LockMode(from: &reader)
             let fingerprint: UInt64 = try reader.readLittleEndian()
             self = .lock(
-                id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
+                id: id, key: key, mode: mode, fingerprint: fingerprint,
                 patienceMs: patienceMs)
         case Kind.unlock: self = .unlock(id, try PeerKey(from: &reader))
         case Kind.cellsWanted:

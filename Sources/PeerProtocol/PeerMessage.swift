@@ -30,8 +30,8 @@ public enum PeerMessage: Sendable, Equatable {
     case check(
         id: UInt64, key: PeerKey, fingerprint: UInt64, patienceMs: UInt32 = unlimitedPatienceMs)
     /// Lock this key, and then answer as to `check`. The lock lasts until `unlock`, and at most for
-    /// `patienceMs`. From feature level 3 on.
-    case lock(id: UInt64, key: PeerKey, isExclusive: Bool, fingerprint: UInt64, patienceMs: UInt32)
+    /// `patienceMs` unless it is a transaction's. From feature level 3 on.
+    case lock(id: UInt64, key: PeerKey, mode: LockMode, fingerprint: UInt64, patienceMs: UInt32)
     /// Release the lock that the request with this ID has asked for. It has no response.
     case unlock(UInt64, PeerKey)
     /// Send the cells of this collection that a replica with this `CellQuery` lacks; answer
@@ -125,9 +125,9 @@ public enum PeerMessage: Sendable, Equatable {
                 patienceMs: left, wantsUncovered: wantsUncovered)
         case .check(let id, let key, let fingerprint, _):
             return .check(id: id, key: key, fingerprint: fingerprint, patienceMs: left)
-        case .lock(let id, let key, let isExclusive, let fingerprint, _):
+        case .lock(let id, let key, let mode, let fingerprint, _):
             return .lock(
-                id: id, key: key, isExclusive: isExclusive, fingerprint: fingerprint,
+                id: id, key: key, mode: mode, fingerprint: fingerprint,
                 patienceMs: left)
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left

@@ -31,7 +31,8 @@ public struct Position: RawRepresentable, Hashable, Comparable, Sendable {
 
     /// The database in which `key` has this position.
     public func database(of key: Span<UInt8>) -> Database {
-        Database(lowBitsOf: rawValue ^ Self.hash(key))
+        let mask = (rawValue ^ Self.hash(key)) & (1 << Self.hashBits - 1)
+        return mask == Database.system.mask ? .system : Database(lowBitsOf: mask)
     }
 
     public var slot: UInt16 { UInt16(truncatingIfNeeded: rawValue >> Self.hashBits) }

@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletConsensus
 internal import MartletControlPlane
 internal import MartletEngine
@@ -135,6 +136,9 @@ final class Process {
         /// What the pass under way has still to do, and what follows from what it did last.
         var work = FIFO<LoopWork>()
         var effects = EffectQueue()
+        /// `TransferDrill` replaces and runs it.
+        var janitor = TransactionJanitor(
+            node: NodeNumber(rawValue: 0), run: 0, loop: 0, sweeps: false)
         /// The cells as the data plane has stored them, written or not: for the ledger.
         var cells = CellRecords()
         /// The clocks, read once a pass; nil between passes.

@@ -32,6 +32,7 @@ extension NodeLoop {
         // These clients send what they have to send.
         case .heldBack: break
         case .waitNotice(let notice): cluster.observer?(.waitNotice(notice))
+        case .recoverTransaction(let id): state.janitor.recoverForLocks(id)
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -105,7 +106,7 @@ extension NodeLoop {
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice:
+            .heldBack, .waitNotice, .recoverTransaction:
             break
         }
     }

@@ -94,9 +94,10 @@ struct Trace {
         case .check(let id, let key, _, _):
             keys[id] = key.bytes
             return "check \(Text.show(key.bytes))"
-        case .lock(let id, let key, let isExclusive, _, _):
+        case .lock(let id, let key, let mode, _, _):
             keys[id] = key.bytes
-            return "lock \(Text.show(key.bytes))" + (isExclusive ? ", exclusively" : "")
+            return "lock \(Text.show(key.bytes))" + (mode.isExclusive ? ", exclusively" : "")
+                + (mode.claim.map { ", for transaction \($0.id.serial)" } ?? "")
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes
             return "cells of \(Text.show(key.bytes))?"

@@ -50,7 +50,14 @@ enum PeerSamples {
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
         .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
-        .lock(id: 27, key: key, isExclusive: true, fingerprint: .max, patienceMs: 1000),
+        .lock(id: 27, key: key, mode: .exclusive, fingerprint: .max, patienceMs: 1000),
+        .lock(
+            id: 31, key: key,
+            mode: .transaction(
+                TransactionClaim(
+                    id: TransactionID(driver: NodeNumber(rawValue: 2), run: .max, serial: 300),
+                    leaseMs: 5000, mayWrite: true), isExclusive: false), fingerprint: 1,
+            patienceMs: 1000),
         .unlock(27, key),
         .wait(WaitMessage(.renew, waiter: .max, key: key, wantsSortedSet: true, sinceMs: 28)),
         .epochTold(id: 20, epoch: 300),

@@ -5,6 +5,7 @@ internal import MartletRESP
 struct BlockingMove: BlockingCommand {
     let wait: BlockingWait?
     private let source: [UInt8]
+    private let destination: [UInt8]
     /// The whole move, if source and destination are one key.
     private let rotation: Operation?
     private var move: ListMove
@@ -19,12 +20,14 @@ struct BlockingMove: BlockingCommand {
     ) throws(CommandFailure) {
         wait = try BlockingWait(keys: [source], wantsSortedSet: false, timeout: timeout)
         self.source = source
+        self.destination = destination
         let arguments = [destination] + [ends.from, ends.to].map { Array($0.rawValue.utf8) }
         rotation = source == destination ? Operation("martlet.rotate", arguments: arguments) : nil
         move = ListMove(source, destination, ends: ends)
     }
 
     var handlesErrors: Bool { true }
+    var keysOfAttempt: [[UInt8]] { rotation == nil ? [source, destination] : [] }
     var outlivesClient: Bool { !isFinished && move.outlivesClient }
 
     mutating func restrict(to keys: [[UInt8]], isRetry: Bool) { self.isRetry = isRetry }

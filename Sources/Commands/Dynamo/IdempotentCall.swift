@@ -81,6 +81,8 @@ struct IdempotentCall: MultiKeyCommand {
 
     mutating func select(_ database: Database) { plan.select(database) }
 
+    var mayRunInTransaction: Bool { false }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {
         case .new: return ask([Operation("DGET")], next: .asking)

@@ -50,6 +50,7 @@ enum TransactionSpecs {
             summary: "Carry out commands on keys of one slot with none of others between them",
             isInternal: true,
             run: .key(transaction)),
+        TransactionStep.spec, OptimisticRead.spec, TransactionDecision.spec,
     ]
 
     private static func version(_: ArgumentList) -> KeyOperation {

@@ -21,6 +21,8 @@ struct Coordination: Sendable {
         case wake(Line)
         case overwriteEnded(ObjectKey)
         case grantLocks(ObjectKey)
+        /// A transaction has asked for the key's lock.
+        case claimArrived(ObjectKey)
         case ownLockGranted(round: UInt64)
         /// - Parameter write: the write that counts the hint towards its quorum, if any.
         case keepHint(
@@ -44,6 +46,9 @@ struct Coordination: Sendable {
     var keyLocks = KeyLocks()
     /// The locks that running transactions keep. Looked up and never iterated.
     var keptLocks: [ObjectKey: HeldLocks] = [:]
+    /// The keys that `Transaction`s hold through this shard. Looked up, or iterated in sorted order.
+    var branches: [ObjectKey: Branch] = [:]
+    var recentClaims = RecentClaims()
     var stalledPeers = StalledPeers()
     var forwarding = Forwarding()
     var transactions = Transactions()
@@ -195,6 +200,7 @@ struct Coordination: Sendable {
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
         stalledPeers.tick(nowNs: context.now.monotonicNs)
+        expireBranches(&store, &context)
         expireLocks(&store, &context)
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)
@@ -206,6 +212,7 @@ struct Coordination: Sendable {
         case .wake(let line): wake(line, &store, &context)
         case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
         case .grantLocks(let key): grantLocks(on: key, &store, &context)
+        case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
         case .ownLockGranted(let id):
             noteLockResponse(id, from: context.routing.node, &store, &context)
         case .keepHint(let key, let record, let target, let write):
@@ -235,7 +242,9 @@ extension Coordination {
     @inline(__always) var nextNoticeSequence: UInt64 { notices.nextSequence }
     @inline(__always) var isTransactionDue: Bool { transactions.isDue }
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
-    @inline(__always) var isBusy: Bool { commandCount > 0 || !transactions.isEmpty }
+    @inline(__always) var isBusy: Bool {
+        commandCount > 0 || !transactions.isEmpty || !branches.isEmpty
+    }
     @inline(__always) var writesCount: Int { writes.rounds.count + queues.clearedWritesCount }
     @inline(__always) var writeBytes: Int { writes.bytes }
     @inline(__always) var confirmedUntilNs: UInt64 { gate.openUntilNs }
@@ -258,7 +267,7 @@ extension Coordination {
             ("writes", writes.commandCount == 0 && (writes.rounds.count > 0 || writes.bytes == 0)),
             ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
-            ("transactions", transactions.isEmpty && pinnedSlots.isEmpty),
+            ("transactions", transactions.isEmpty && pinnedSlots.isEmpty && branches.isEmpty),
             ("locks", keptLocks.isEmpty && keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
             ("repeated commands", undone.isEmpty && repeated.isEmpty),
         ].filter { !$0.1 }.map(\.0)
@@ -270,7 +279,8 @@ extension Coordination: InFlightRequests {
         guard storeWaiters.commandCount == 0 else { return 0 }
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
-            writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch)
+            writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
+            sortedBranches.map(\.locks.replicas.view.epoch).min() ?? .max)
     }
 
     var replicaSets: [ReplicaSet] {

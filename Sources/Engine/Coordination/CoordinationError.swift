@@ -18,6 +18,10 @@ enum CoordinationError {
         "NOQUORUM", .notDone, "the key's replicas have not granted its lock in time")
     static let needsPrimary = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
+    static let needsPrimaryToCommit = Reply.error(
+        "NOQUORUM", .notDone, "no primary of the key answered: a transaction needs one")
+    static let notMerged = Reply.error(
+        "TRYAGAIN", .notDone, "this replica cannot take the transaction's write")
     static let notSuperseded = Reply.error(
         "NOQUORUM", .unknown, "the write was made, beside something that could not be removed")
     static let unverified = Reply.error(

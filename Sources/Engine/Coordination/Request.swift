@@ -33,6 +33,12 @@ public struct Request: Sendable {
         case granted
         /// A `SET` that has waited for too long.
         case waived
+        /// The first step of a `Transaction` on the key, which keeps the lock.
+        case claims
+        /// A later step, which has the lock or does without it.
+        case exempt
+        /// Any command that has found a transaction on its key.
+        case queued
     }
 
     public var origin: Origin
@@ -49,6 +55,16 @@ public struct Request: Sendable {
         self.key = key
         self.operation = operation
         self.consistency = consistency
+    }
+
+    @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
+
+    /// What the first step of a transaction asks for.
+    var claim: TransactionClaim? {
+        guard let step = operation.transactionStep,
+            case .begin(let leaseMs, let mayWrite, _) = step.kind
+        else { return nil }
+        return TransactionClaim(id: step.id, leaseMs: leaseMs, mayWrite: mayWrite)
     }
 
     /// Only a client's own node forwards its commands, so that none travels in circles.

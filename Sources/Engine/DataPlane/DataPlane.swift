@@ -44,6 +44,7 @@ public struct DataPlane: Sendable {
         switch consume event {
         case .requested(let request): coordination.admit(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
+        case .transactionRecovered(let id): coordination.noteRecovered(id, &store, &context)
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)

@@ -10,6 +10,8 @@ public import MartletRecords
 public enum ShardEvent: Sendable {
     case requested(Request)
     indirect case waitRequested(WaitRequest)
+    /// The transaction is aborted, or all its writes are stored: its locks can go.
+    indirect case transactionRecovered(TransactionID)
     /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     case read(ReadToken, ReadOutcome)

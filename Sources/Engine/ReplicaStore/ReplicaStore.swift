@@ -28,6 +28,9 @@ struct ReplicaStore: Sendable {
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
     var reportedKeys: Set<ObjectKey> = []
     var changedKeys = Outbox<ObjectKey>()
+    /// The keys that have a `StagedObject`, and whether it is undisturbed. Looked up and never
+    /// iterated.
+    var stagedKeys: [ObjectKey: Bool] = [:]
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
@@ -111,6 +114,7 @@ struct ReplicaStore: Sendable {
         _ mutation: ObjectMutation, to handle: CacheHandle, _ context: inout ShardContext
     ) -> (record: [UInt8], dot: Dot) {
         snapshotBeforeChange(handle)
+        if !stagedKeys.isEmpty, isStaged(handle) { renewActor(handle: handle, &context) }
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
         var change = ObjectChange.other
@@ -150,6 +154,11 @@ struct ReplicaStore: Sendable {
         if Object.isOutline(record: record.span) { record = withObject(handle) { $0.encoded() } }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
+    }
+
+    @inline(never)
+    mutating func isStaged(_ handle: CacheHandle) -> Bool {
+        stagedKeys[cache.look(handle) { $0.key }] != nil
     }
 
     /// A timestamp later than all in the object and all that the shard has accepted.
@@ -384,6 +393,7 @@ struct ReplicaStore: Sendable {
     /// Continues the key under a new actor.
     private mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.actorsRenewed += 1
+        if isStaged(handle) { stagedKeys[cache[handle].key] = false }
         let knownMs = cache[handle].object.context.newestEpochMs(of: context.settings.node)
         cache[handle].object.note(dots.fresh(pastEpochMs: knownMs, context.now))
     }

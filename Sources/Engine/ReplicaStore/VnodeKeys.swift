@@ -47,6 +47,7 @@ struct VnodeKeys: Sendable {
     }
 
     mutating func note(from old: Lifetime, to new: Lifetime, in database: Database, nowMs: UInt64) {
+        guard database != .system else { return }
         let index = database.index
         extend(to: index + 1, nowMs: nowMs)
         databases.insert(database)

@@ -100,7 +100,7 @@ extension ShardEffect {
             .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold):
             hold
         case .write, .heldBack, .waitNotice, .requestSync, .hintNotice, .describe, .horizonMoved,
-            .peerTimedOut:
+            .peerTimedOut, .recoverTransaction:
             .none
         }
     }

@@ -27,6 +27,10 @@ public struct ShardCounters: Sendable, Equatable {
     /// Read rounds that locked their key, and locks that were given up or expired.
     public var lockRounds: UInt64 = 0
     public var lockTimeouts: UInt64 = 0
+    /// Keys that transactions have locked through this shard, and transactions that had to be
+    /// recovered for their locks here.
+    public var branches: UInt64 = 0
+    public var recoveries: UInt64 = 0
     public var actorsPruned: UInt64 = 0
     public var amnesias: UInt64 = 0
     /// Keys that got a new actor because their own context had lost dots.

@@ -22,6 +22,9 @@ public enum ShardEffect: Sendable {
     case heldBack(UInt64)
     /// For the session of a blocked client.
     indirect case waitNotice(WaitNotice)
+    /// For the `TransactionJanitor`: this transaction holds locks here, and may have lost its
+    /// driver. The janitor's result comes back in `transactionRecovered`.
+    indirect case recoverTransaction(TransactionID)
     /// On the connection that this shard opened to the node.
     ///
     /// - Parameter by: nil when it is not about a key.

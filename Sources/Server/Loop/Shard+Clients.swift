@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -15,6 +16,10 @@ extension Shard: ClientHost {
         guard target != index else { return apply(.waitRequested(request)) }
         services.mailboxes[target].send(.wait(request))
     }
+
+    func nextTransactionID() -> TransactionID { transactions.janitor.nextID() }
+
+    func note(_ aftermath: Transaction.Aftermath) { transactions.janitor.note(aftermath) }
 
     /// Brings a notice to its session, wherever that lives.
     func notify(_ notice: WaitNotice) {

@@ -42,6 +42,7 @@ final class Shard {
     let peerCalls = PeerCalls()
     let keyQuestions = KeyQuestions()
     let ownRequests = OwnRequests()
+    private(set) lazy var transactions = TransactionKeeper(self)
 
     var loads = LoadTurns()
     var memoryOdds = MemoryOdds()
@@ -93,6 +94,8 @@ final class Shard {
         apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
+        // It may have to hold clients back before the first one comes.
+        _ = transactions
         startTimers()
         peers.update(topology, self, services)
         noteReachability()
@@ -289,6 +292,7 @@ final class Shard {
         case .reply, .send, .answer, .read, .scan, .bulk: deliver(effect)
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
+        case .recoverTransaction(let id): transactions.janitor.recoverForLocks(id)
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
@@ -322,7 +326,7 @@ final class Shard {
             scan(from: start, to: end, limits, token)
         case .bulk(let work, _): submit(work)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice:
+            .heldBack, .waitNotice, .recoverTransaction:
             break
         }
     }
@@ -535,6 +539,7 @@ final class Shard {
         peers.ticked()
         peerCalls.ticked(nowNs: loop.now.monotonicNs)
         tickDataPlane()
+        transactions.ticked()
         noteGaps()
         giveUpHeldReplies()
         resumeHeld()

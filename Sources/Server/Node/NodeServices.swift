@@ -44,6 +44,8 @@ final class NodeServices: Sendable {
     let gaps = Atomic<Int>(0)
     /// Starts of this data directory after a run that had not ended in order.
     let uncleanStarts: UInt64
+    /// Whether this start is one of them.
+    let wasUnclean: Bool
     let directoryLevelAtStart: FeatureLevel
     /// Ends the process with one line: an operating error that nobody can go on after.
     let fail: @Sendable (String) -> Never
@@ -76,6 +78,7 @@ final class NodeServices: Sendable {
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
+        wasUnclean = past.wasUnclean
         // Joining or founding has raised the directory since `past` was read.
         directoryLevelAtStart = max(past.directoryLevel, topology.featureLevel)
         lives = PeerLives(

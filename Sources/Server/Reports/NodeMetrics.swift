@@ -207,6 +207,11 @@ struct NodeMetrics {
                 "Overwrites that needed a second round for values their coordinator had not seen."
             ),
             ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
+            ("transaction_keys", \.branches, "Keys that transactions locked through this node."),
+            (
+                "transaction_recoveries", \.recoveries,
+                "Locks whose transaction had to be recovered, after a failure or a timeout."
+            ),
             (
                 "lock_timeouts", \.lockTimeouts,
                 "Locks that expired or were not granted in time, so that commands may have raced."

@@ -118,7 +118,7 @@ extension ShardCounters {
             \.reads, \.writes, \.keysFound, \.keysMissed, \.forwards, \.cacheHits, \.cacheMisses,
             \.quorumFailures, \.mismatches, \.replicaWrites, \.replicaReads, \.siblingsMade,
             \.coverings, \.actorsPruned, \.repairs, \.backgroundRepairs, \.repairsFailed, \.hedges,
-            \.hedgesWon, \.lockRounds, \.lockTimeouts,
+            \.hedgesWon, \.lockRounds, \.lockTimeouts, \.branches, \.recoveries,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

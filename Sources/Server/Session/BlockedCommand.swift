@@ -85,6 +85,11 @@ final class BlockedCommand {
             switch action {
             case .attempt(let indices, let isRetry):
                 progress.plan = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
+                if let id, case let keys = plan.keysOfAttempt, !keys.isEmpty,
+                    let atomic = session.atomic(progress.plan, CommandTable.spec(id), keys: keys)
+                {
+                    progress.plan = atomic
+                }
                 if isRetry { restartAccounting() }
                 session.advance(progress, sequence, [])
             case .pass(let index): send(.pass, keys[index])

@@ -22,6 +22,10 @@ protocol ClientHost: AnyObject {
     func submit(_ request: consuming Request)
     /// The same for a blocked client. Notices come through `ClientDesk.notify`.
     func submit(_ request: WaitRequest)
+    /// The ID for a new transaction.
+    func nextTransactionID() -> TransactionID
+    /// Takes over what a transaction has left to do.
+    func note(_ aftermath: Transaction.Aftermath)
     /// Has every other reachable member carry out a request, within `request-timeout-ms`.
     func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void)
     /// Whether a client may be read from: not while writes pile up for a disk that lags. Those that

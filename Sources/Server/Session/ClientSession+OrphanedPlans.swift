@@ -12,18 +12,19 @@ extension ClientSession {
             })
         else { return }
         progress.noteReply(reply, sequence)
-        guard progress.missing == 0 else { return }
-        let step = progress.plan.advance(replies: progress.endStage())
-        if case .requests(let requests) = step {
+        if progress.missing == 0 { advanceOrphan(progress, progress.endStage()) }
+    }
+
+    func advanceOrphan(_ progress: PendingReplies.PlanProgress, _ replies: [Reply]) {
+        switch progress.plan.advance(replies: replies) {
+        case .requests(let requests):
             progress.beginStage(requests, firstSequence: pending.takeSequences(requests.count))
-            while let next = progress.beginNext(underWayMax: .max) {
-                submit(next.request, next.sequence)
-            }
-            return
-        }
-        orphanedPlans.removeAll { $0 === progress }
-        if case .finished(let reply) = step, let error = reply.errorLine, error.outcome != .notDone
-        {
+            beginPart(of: progress)
+        case .later: desk.longCommands.rest(self, progress, nil)
+        case .finished(let reply):
+            orphanedPlans.removeAll { $0 === progress }
+            if let aftermath = progress.plan.aftermath { host.note(aftermath) }
+            guard let error = reply.errorLine, error.outcome != .notDone else { return }
             desk.node.log.warn(
                 "a multi-key write failed after its client had disconnected",
                 ["client": .text(info.address), "error": .text(error.text)])

@@ -230,20 +230,21 @@ final class ClientSession {
         case .plan(var plan):
             plan.select(options.database)
             schedule.longCommandStartNs = SystemClock.monotonicNs()
+            let (words, bytes) = (input.parser.shownWords(), input.parser.commandSize)
+            // In a `MULTI` block that is applied in parts, a blocking command tries its keys once.
+            guard transaction.execution == nil else {
+                return start(plan, .list(words), bytes: bytes)
+            }
+            guard let wait = plan.wait else {
+                return start(atomic(plan) ?? plan, .list(words), bytes: bytes)
+            }
             let progress = PendingReplies.PlanProgress(plan)
             let command = pending.append(
-                .plan(progress), .list(input.parser.shownWords()), bytes: input.parser.commandSize,
-                startedNs: desk.loop.now.monotonicNs)
-            // In a transaction it tries its keys once.
-            if let wait = plan.wait, transaction.execution == nil {
-                let waiting = BlockedCommand(wait, progress, sequence: command, of: self)
-                blocked = waiting
-                holdBack()
-                return waiting.begin()
-            }
-            let runsAlone = plan.runsAlone
-            advance(progress, command, [])
-            if runsAlone || progress.hasUnbegun { holdBack() }
+                .plan(progress), .list(words), bytes: bytes, startedNs: desk.loop.now.monotonicNs)
+            let waiting = BlockedCommand(wait, progress, sequence: command, of: self)
+            blocked = waiting
+            holdBack()
+            waiting.begin()
         case .session(let id, let arguments):
             schedule.longCommandStartNs = SystemClock.monotonicNs()
             begin(id, arguments)
@@ -272,10 +273,13 @@ final class ClientSession {
     ) {
         switch progress.plan.advance(replies: replies) {
         case .finished(let reply):
+            if let aftermath = progress.plan.aftermath { host.note(aftermath) }
             if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
             complete(command, reply)
         case .later: desk.longCommands.rest(self, progress, command)
         case .requests(let requests):
+            // A transaction may have any number of stages, and keeps none of their replies.
+            if progress.plan.isTransaction { pending.forgetReplies(of: progress) }
             let first = pending.takeSequences(requests.count)
             progress.beginStage(requests, firstSequence: first)
             beginPart(of: progress)

@@ -24,7 +24,8 @@ final class LongCommands {
     private struct Resting {
         let session: ClientSession
         let progress: PendingReplies.PlanProgress
-        let command: UInt32
+        /// Nil if its client had gone.
+        let command: UInt32?
     }
 
     private var waiting: [Waiting] = []
@@ -42,9 +43,12 @@ final class LongCommands {
 
     /// Lets a command go on in another pass.
     func rest(
-        _ session: ClientSession, _ progress: PendingReplies.PlanProgress, _ command: UInt32
+        _ session: ClientSession, _ progress: PendingReplies.PlanProgress, _ command: UInt32?
     ) {
-        guard current?.progress !== progress else { return isCurrentOver = false }
+        // Transactions take turns: a script may never end, and others' locks are held meanwhile.
+        guard current?.progress !== progress || progress.plan.isTransaction else {
+            return isCurrentOver = false
+        }
         resting.append(Resting(session: session, progress: progress, command: command))
     }
 
@@ -59,8 +63,10 @@ final class LongCommands {
         guard let next = current else { return false }
         isCurrentOver = true
         // Its client may have gone.
-        if next.session.pending.contains(next.command) {
-            next.session.advance(next.progress, next.command, [])
+        if let command = next.command, next.session.pending.contains(command) {
+            next.session.advance(next.progress, command, [])
+        } else if next.session.orphanedPlans.contains(where: { $0 === next.progress }) {
+            next.session.advanceOrphan(next.progress, [])
         }
         if isCurrentOver { current = nil }
         return true

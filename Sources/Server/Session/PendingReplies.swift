@@ -159,6 +159,10 @@ struct PendingReplies {
         guard let index = index(of: sequence), case .plan(let progress) = commands[index].progress
         else { return invariant(false, "a plan that has ended was restarted") }
         commands[index].startedNs = nowNs
+        forgetReplies(of: progress)
+    }
+
+    mutating func forgetReplies(of progress: PlanProgress) {
         bytes -= exchange(&progress.bytes, with: 0)
     }
 

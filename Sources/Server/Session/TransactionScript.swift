@@ -1,6 +1,7 @@
 internal import MartletCommands
 
-/// How the commands of a transaction are carried out: those on keys of one slot together, by the
+/// How the commands of a `MULTI` block are carried out: as an `AtomicBlock` if possible. Otherwise
+/// those on keys of one slot together, by the
 /// slot's coordinator, and side by side with those of other slots. What is about several slots, or
 /// about no key, has its turn when all before it is done.
 struct TransactionScript {
@@ -8,6 +9,7 @@ struct TransactionScript {
         /// The places of commands on keys of one slot, for each slot.
         case slots([(slot: UInt16, commands: [Int])])
         case command(Int)
+        case transaction(AtomicBlock.Part)
     }
 
     private(set) var steps: [Step] = []
@@ -18,9 +20,19 @@ struct TransactionScript {
     private(set) var guarded: [Int] = []
 
     /// They neither depend on nor change any key, so other commands may pass them.
-    private static let independent: [CommandID] = [
+    static let independent: [CommandID] = [
         .ping, .echo, .time, .unwatch, .publish, .shardPublish,
     ]
+
+    /// Without the block's first step, which the caller starts.
+    init(_ block: AtomicBlock) {
+        steps = block.steps.dropFirst().map { step in
+            switch step {
+            case .transaction(let part): .transaction(part)
+            case .command(let place): .command(place)
+            }
+        }
+    }
 
     /// - Parameter watched: the slots of the watched keys; nil for a key of another database.
     init(_ commands: [QueuedTransaction.Command], watched: [UInt16?]) {

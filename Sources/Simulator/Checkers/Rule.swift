@@ -52,6 +52,7 @@ enum Rule: String, CaseIterable, Sendable {
     case linearizable
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
+    case transactionsAtomic = "transactions atomic"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.
     case wellFormedProtocol = "the protocol"

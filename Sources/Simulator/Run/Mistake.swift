@@ -104,6 +104,7 @@ enum Mistake: Sendable {
         guard let bug = ofShards else { return [] }
         return switch bug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+            .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome:
             .races

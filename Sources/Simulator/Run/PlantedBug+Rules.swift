@@ -53,6 +53,8 @@ extension PlantedBug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.linearizable]
+        case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers:
+            [.transactionsAtomic]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)

@@ -37,6 +37,7 @@ final class Simulation {
     private(set) var requests = Tally()
     private var drilled = Tally()
     private var racesJudged = 0
+    private var transfersJudged = 0
     private var waitsJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
@@ -184,12 +185,16 @@ final class Simulation {
 
     private func drillRaces() {
         let seed = plan.options.seed
-        guard let races = try? RaceDrill(seed: seed), let waits = try? WaitDrill(seed: seed) else {
+        guard let races = try? RaceDrill(seed: seed), let waits = try? WaitDrill(seed: seed),
+            let transfers = try? TransferDrill(seed: seed)
+        else {
             return scene.fail(.wellFormedProtocol, "the clusters for races cannot be made")
         }
         runApart(in: races.scene, races.run)
         if !isBroken { runApart(in: waits.scene, waits.run) }
+        if !isBroken { runApart(in: transfers.scene, transfers.run) }
         (racesJudged, waitsJudged) = (races.judgedCount, waits.judgedCount)
+        transfersJudged = transfers.judgedCount
     }
 
     /// Runs a drill on its own cluster, whose trace replaces the run's if it finds something.
@@ -562,6 +567,7 @@ final class Simulation {
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
         exercise.checks.add(Rule.linearizable.rawValue, racesJudged)
         exercise.checks.add(Rule.waitersServed.rawValue, waitsJudged)
+        exercise.checks.add(Rule.transactionsAtomic.rawValue, transfersJudged)
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {

@@ -130,6 +130,13 @@ final class SessionHarness: ClientHost {
 
     // MARK: ClientHost
 
+    private var janitor = TransactionJanitor(
+        node: NodeNumber(rawValue: 1), run: 1, loop: 0, sweeps: false)
+
+    func nextTransactionID() -> TransactionID { janitor.nextID() }
+
+    func note(_ aftermath: Transaction.Aftermath) { janitor.note(aftermath) }
+
     let number = NodeNumber(rawValue: 1)
     let topology = Topology.founded(
         by: MemberDescription(

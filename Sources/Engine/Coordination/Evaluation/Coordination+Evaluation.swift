@@ -36,6 +36,9 @@ extension Coordination {
                 // Another replica may have space.
                 return refuse(command.request, reply, .diskFull, &context)
             }
+            if !recentClaims.isEmpty || keyLocks.claimCount > 0, isOverlapped(command.request) {
+                return respond(to: origin, TransactionStep.busy, &context)
+            }
             context.counters.reads += 1
             if command.request.operation.kind == .read {
                 context.counters.noteLookup(isFound: isFound)

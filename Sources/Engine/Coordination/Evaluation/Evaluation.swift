@@ -62,7 +62,9 @@ enum Evaluator {
         case .dynamoPut(let token, let value):
             evaluation = put(value, token, &cached, request, &context)
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
-        case nil, .dynamoImport, .transaction:
+        // Only a read repair asks whether it would write.
+        case .step: return .reply(.ok)
+        case nil, .dynamoImport, .transaction, .optimisticRead:
             if request.operation.countsAsAccess {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
             }

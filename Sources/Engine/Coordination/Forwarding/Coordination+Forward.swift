@@ -63,7 +63,12 @@ extension Coordination {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
         // A slot's transactions are isolated only at one coordinator.
-        if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
+        // A transaction's branch is where its first step went.
+        if queues[id].command.request.operation.isTransaction
+            || queues[id].command.request.isTransactionStep
+        {
+            order = order.inPreferenceOrder
+        }
         var best: NodeNumber?
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]

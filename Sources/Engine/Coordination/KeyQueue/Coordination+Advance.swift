@@ -20,7 +20,7 @@ extension Coordination {
         case load(ofHints: Bool)
         case awaitOverwrite
         case read(CacheHandle, ReplicaSet)
-        /// A `SET` has found its key locked.
+        /// A `SET` has found its key locked, or any command has found a transaction on it.
         case lock(CacheHandle, ReplicaSet)
         case forward
     }
@@ -38,6 +38,7 @@ extension Coordination {
     mutating func admit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if !branches.isEmpty, takeStep(request, &store, &context) { return }
         // A loop that has just stalled is behind only until the gate opens again.
         if admission.isLoopBehind, gate.isOpen(&context) {
             context.counters.delayRefusals += 1
@@ -57,6 +58,7 @@ extension Coordination {
         Self.markLocking(&request, &context)
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
+        if command.request.isTransactionStep, takeStepAtOnce(command, &store, &context) { return }
         if let lane = queues.lane(for: command.request) {
             return join(lane, with: command, &store, &context)
         }
@@ -67,6 +69,20 @@ extension Coordination {
         queues.clear(lane, through: queues.add(consume command, to: lane))
         guard wait(lane, for: step, &store, &context) else { return queues.close(lane) }
         throttleIfPostponed(origin, in: lane, &context)
+    }
+
+    /// A transaction's step must not wait behind commands that wait for its lock, or for another
+    /// transaction while it holds other keys. Returns whether it has been answered.
+    @inline(never)
+    private mutating func takeStepAtOnce(
+        _ command: PendingCommand, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        if rejectIfBusy(command.request, &context) { return true }
+        guard command.request.locking == .exempt, queues.lane(for: command.request) != nil,
+            replicas(of: command.request.key, &context).isServedHere,
+            case .done = attempt(command, isCleared: false, Turn(), &store, &context)
+        else { return false }
+        return true
     }
 
     /// Queues a command behind others of its connection.
@@ -193,6 +209,10 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Step {
         guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
+        if command.request.isTransactionStep {
+            return attemptStep(command, on: handle, replicas, &store, &context)
+        }
+        if meetsTransaction(command.request), replicas.isHeldHere { return .lock(handle, replicas) }
         if command.request.needsRead(replicas) {
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
@@ -259,9 +279,15 @@ extension Coordination {
             return true
         case .forward: return forwardBatch(of: lane, &context)
         case .lock(let handle, let replicas):
-            requireLock(for: queues.head(of: lane), &context)
+            let head = queues.head(of: lane)
+            if meetsTransaction(queues[head].command.request) {
+                queueBehindTransaction(head, &context)
+            } else {
+                requireLock(for: head, &context)
+            }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .read(let handle, let replicas):
+            if keyLocks.claimCount > 0 { extendWaitOfClaim(queues.head(of: lane), context.now) }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .load(let ofHints):
             if isIdle, !startLoad(for: lane, ofHints: ofHints, &store, &context) { return false }

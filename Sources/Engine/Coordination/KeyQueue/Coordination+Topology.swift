@@ -27,6 +27,7 @@ extension Coordination {
         if change.isFlush { backlog.discardWrites() }
         for slot in transactions.abandon(change) { pinnedSlots.unpin(slot) }
         forwarding.forgetRefusals()
+        interruptBranches(change, &store, &context)
         if injected(.keepsOldReplicas), !change.isFlush { return }
         interruptWrites(change, &store, &context)
         interruptReads(where: { change.concerns($0.replicas) }, &store, &context)
@@ -120,6 +121,7 @@ extension Coordination {
         where isConcerned: (Position) -> Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        shortenBranches(where: isConcerned, context.now)
         interruptReads(where: { isConcerned($0.key.position) }, &store, &context)
         interruptQueues(where: isConcerned, &store, &context)
         for write in writes.unanswered

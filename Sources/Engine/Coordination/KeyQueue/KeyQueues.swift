@@ -253,7 +253,8 @@ struct KeyQueues: Sendable {
             nextLane = next(after: lane)
             var (nextEntry, served) = (lanes[lane].commands.first, 0)
             while let id = nextEntry, served < Self.servedMax, isCleared(id),
-                !entries[id].command.request.operation.isTransaction
+                !entries[id].command.request.operation.isTransaction,
+                !entries[id].command.request.isTransactionStep
             {
                 if entries[id].command.request.needsRead(replicas) {
                     guard entries[id].command.request.consistency.readsLike(consistency),
@@ -268,6 +269,12 @@ struct KeyQueues: Sendable {
             }
         }
         return deadlineNs
+    }
+
+    /// Lets the read serve one lane's head and nothing else. Returns its deadline.
+    mutating func assignRead(onlyTo id: EntryID) -> UInt64 {
+        lanes[entries[id].lane].wait = .read(through: entries[id].command.sequence)
+        return entries[id].command.deadlineNs
     }
 
     @inline(__always)

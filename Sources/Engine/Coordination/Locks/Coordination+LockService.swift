@@ -7,12 +7,12 @@ internal import MartletRecords
 /// lock is granted, so the response shows what the previous holder has written.
 extension Coordination {
     /// The longest lease. It bounds how long a stalled coordinator delays others.
-    private static let leaseMsMax: UInt32 = 2000
+    static let leaseMsMax: UInt32 = 2000
     /// Locks per command that this shard may have in flight: several peers may each be as busy.
     private static let locksPerCommandMax = 4
 
     mutating func serveLock(
-        _ id: UInt64, on key: ObjectKey, isExclusive: Bool, _ check: KeyLocks.Check,
+        _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check,
         timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         guard timeoutMs > 0 else { return context.dropLate(id, link) }
@@ -23,13 +23,17 @@ extension Coordination {
             return context.refuse(id, .overloaded, link)
         }
         let lock = KeyLocks.Lock(
-            owner: KeyLocks.Owner(round: id, link: link), isExclusive: isExclusive,
-            expiresNs: Self.leaseEndNs(timeoutMs: timeoutMs, context.now), check: check)
-        if keyLocks.add(lock, on: key) { grantLocks(on: key, &store, &context) }
+            owner: KeyLocks.Owner(round: id, link: link), mode: mode,
+            expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now), check: check)
+        guard keyLocks.add(lock, on: key) else { return }
+        if mode.claim != nil { notices.post(.claimArrived(key), &context) }
+        grantLocks(on: key, &store, &context)
     }
 
-    static func leaseEndNs(timeoutMs: UInt32, _ now: Now) -> UInt64 {
-        now.monotonicNs + UInt64(min(timeoutMs, leaseMsMax)) * 1_000_000
+    /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
+    static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
+        let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
+        return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
     }
 
     /// Releases a lock, or withdraws a request for one.
@@ -40,6 +44,7 @@ extension Coordination {
         // It has expired or was refused.
         guard let lock = keyLocks.remove(owner, from: key) else { return }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
+        if let claim = lock.claim { noteReleased(claim, on: key, &context) }
         if lock.isExclusive { grantLocks(on: key, &store, &context) }
     }
 
@@ -66,8 +71,16 @@ extension Coordination {
 
     mutating func expireLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for (key, lock) in keyLocks.expired(nowNs: context.now.monotonicNs) {
-            context.counters.lockTimeouts += 1
-            unlock(key, of: lock.owner, &store, &context)
+            if lock.claim == nil, keyLocks.claimsEndNs(on: key) != nil {
+                // It waits for a transaction, and its lease starts afterwards.
+                renewLocks(on: key, context.now)
+            } else if lock.claim != nil, lock.isGranted, !lock.isRecovering {
+                context.counters.lockTimeouts += 1
+                recover(lock, on: key, &context)
+            } else {
+                context.counters.lockTimeouts += 1
+                unlock(key, of: lock.owner, &store, &context)
+            }
         }
     }
 
@@ -76,8 +89,14 @@ extension Coordination {
         of node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         stalledPeers.remove(node)
-        for (key, lock) in keyLocks.all where lock.check?.node == node {
-            unlock(key, of: lock.owner, &store, &context)
+        dropBranches(ofDriver: node, &store, &context)
+        for (key, lock) in keyLocks.all
+        where lock.check?.node == node || lock.claim?.id.driver == node {
+            if lock.claim != nil, lock.isGranted {
+                recover(lock, on: key, &context)
+            } else if lock.check?.node == node {
+                unlock(key, of: lock.owner, &store, &context)
+            }
         }
     }
 }

@@ -37,8 +37,13 @@ extension Coordination {
     /// Marks a command that needs its key's lock whatever other commands do.
     @inline(__always)
     static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
+        guard case .command = request.operation else { return }
+        if let step = request.operation.transactionStep {
+            request.locking = if case .begin = step.kind { .claims } else { .exempt }
+            return
+        }
         guard request.operation.kind == .readModifyWrite, request.operation.readsReplicas,
-            context.isOrdered(request.key)
+            context.isOrdered(request.key) || request.operation.alwaysLocks
         else { return }
         request.locking = .wanted
     }
@@ -72,6 +77,10 @@ extension Coordination {
         guard request.locking == .wanted, request.operation.kind == .blindWrite else {
             return false
         }
+        guard !meetsTransaction(request) else {
+            queueBehindTransaction(id, &context)
+            return false
+        }
         context.counters.lockTimeouts += 1
         queues.update(id) { $0.locking = .waived }
         return true
@@ -82,15 +91,15 @@ extension Coordination {
     /// Chooses where a round locks, and makes its quorum wait for those places.
     @inline(never)
     mutating func planLocks(
-        on key: ObjectKey, _ replicas: ReplicaSet, timeoutMs: UInt32, _ quorum: inout ReadQuorum,
+        for request: Request, _ replicas: ReplicaSet, _ quorum: inout ReadQuorum,
         _ context: inout ShardContext
     ) -> RoundLocks {
-        guard keptLocks[key] == nil else {
+        guard keptLocks[request.key] == nil || request.locking == .claims else {
             var locks = RoundLocks()
             locks.isLocking = true
             return locks
         }
-        var (places, timeoutMs) = (PlaceSet(), timeoutMs)
+        var (places, timeoutMs) = (PlaceSet(), request.consistency.timeoutMs)
         for place in 0..<replicas.holders {
             let node = replicas.nodes[place]
             if place != replicas.own {
@@ -105,6 +114,9 @@ extension Coordination {
         quorum.hold()
         var locks = RoundLocks(at: places, of: replicas)
         locks.untilNs = context.now.monotonicNs + Self.lockWaitNs(timeoutMs: timeoutMs)
+        locks.mode = LockMode(isExclusive: false, claim: request.claim)
+        locks.followsTransaction =
+            keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
         return locks
     }
 
@@ -132,10 +144,11 @@ extension Coordination {
         let (replicas, timeoutMs) = (round.replicas, context.remainingMs(until: round.deadlineNs))
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<replicas.holders where places.contains(place) {
-            let isExclusive = round.locks.arbiters.contains(place)
+            let mode = LockMode(
+                isExclusive: round.locks.arbiters.contains(place), claim: round.locks.mode.claim)
             guard place == replicas.own else {
                 let message = PeerMessage.lock(
-                    id: id, key: PeerKey(round.key), isExclusive: isExclusive,
+                    id: id, key: PeerKey(round.key), mode: mode,
                     fingerprint: round.fingerprint, patienceMs: timeoutMs)
                 context.send(
                     message, to: replicas.nodes[place], about: replicas,
@@ -143,10 +156,11 @@ extension Coordination {
                 continue
             }
             let lock = KeyLocks.Lock(
-                owner: KeyLocks.Owner(round: id, link: nil), isExclusive: isExclusive,
-                expiresNs: Self.leaseEndNs(timeoutMs: timeoutMs, context.now))
+                owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
+                expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
             let isNew = keyLocks.add(lock, on: round.key)
             invariant(isNew, "a round has locked its key twice")
+            if mode.claim != nil { notices.post(.claimArrived(round.key), &context) }
             grantLocks(on: round.key, &store, &context)
         }
     }
@@ -215,7 +229,9 @@ extension Coordination {
     ) {
         guard !result.lockedPlaces.isEmpty else { return }
         let key = queues[result.queue].key
-        guard keptLocks.isEmpty || keptLocks[key]?.round != result.id else { return }
+        guard keptLocks.isEmpty || keptLocks[key]?.round != result.id,
+            branches.isEmpty || branches[key]?.locks.round != result.id
+        else { return }
         release(result.heldLocks, on: key, &store, &context)
     }
 
@@ -241,7 +257,7 @@ extension Coordination {
     }
 
     @inline(never)
-    private mutating func release(
+    mutating func release(
         _ locks: HeldLocks, on key: ObjectKey, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
@@ -260,7 +276,7 @@ extension Coordination {
 }
 
 extension ReadRound.Result {
-    fileprivate var heldLocks: HeldLocks {
+    var heldLocks: HeldLocks {
         HeldLocks(round: id, replicas: replicas, places: lockedPlaces)
     }
 }

@@ -8,6 +8,9 @@ internal import MartletRecords
 /// Every lock keeps this node from coordinating an unlocked `SET` of its key. Exclusive locks also
 /// exclude each other, and are granted in order of arrival. Locks live in memory and expire, since
 /// they only avoid conflicts: writes that race without them are merged.
+///
+/// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
+/// its owner fails: the transaction may have committed, and is recovered first.
 struct KeyLocks: Sendable {
     /// A lock belongs to a read round.
     struct Owner: Equatable, Sendable {
@@ -26,15 +29,18 @@ struct KeyLocks: Sendable {
     struct Lock: Sendable {
         let owner: Owner
         let isExclusive: Bool
-        let expiresNs: UInt64
+        var expiresNs: UInt64
+        var claim: TransactionClaim?
+        /// Whether its transaction is being recovered.
+        var isRecovering = false
         /// Nil for a round of this shard.
         var check: Check?
         var isGranted = false
         fileprivate var sequence: UInt64 = 0
 
-        init(owner: Owner, isExclusive: Bool, expiresNs: UInt64, check: Check? = nil) {
+        init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
             self.owner = owner
-            self.isExclusive = isExclusive
+            (isExclusive, claim) = (mode.isExclusive, mode.claim)
             self.expiresNs = expiresNs
             self.check = check
         }
@@ -44,6 +50,7 @@ struct KeyLocks: Sendable {
     private var locks: [ObjectKey: [Lock]] = [:]
     private var lastSequence: UInt64 = 0
     private(set) var count = 0
+    private(set) var claimCount = 0
     /// No lock expires earlier.
     private var firstExpiryNs = UInt64.max
 
@@ -52,6 +59,12 @@ struct KeyLocks: Sendable {
     @inline(__always)
     func contains(_ key: ObjectKey) -> Bool { count > 0 && locks[key] != nil }
 
+    /// When the transactions that have or want the key must have ended; nil if there are none.
+    @inline(never)
+    func claimsEndNs(on key: ObjectKey, except id: TransactionID? = nil) -> UInt64? {
+        locks[key]?.lazy.filter { $0.claim != nil && $0.claim?.id != id }.map(\.expiresNs).max()
+    }
+
     /// Returns false for a duplicate.
     mutating func add(_ lock: Lock, on key: ObjectKey) -> Bool {
         var lock = lock
@@ -59,6 +72,7 @@ struct KeyLocks: Sendable {
         lock.sequence = lastSequence
         guard locks[key, default: []].appendIfNew(lock) else { return false }
         count += 1
+        if lock.claim != nil { claimCount += 1 }
         firstExpiryNs = min(firstExpiryNs, lock.expiresNs)
         return true
     }
@@ -69,7 +83,18 @@ struct KeyLocks: Sendable {
         defer { if !all.isEmpty { locks[key] = all } }
         guard let index = all.firstIndex(where: { $0.owner == owner }) else { return nil }
         count -= 1
+        if all[index].claim != nil { claimCount -= 1 }
         return all.remove(at: index)
+    }
+
+    /// Changes the key's locks in place.
+    mutating func update(on key: ObjectKey, _ change: (inout Lock) -> Void) {
+        guard var all = locks.removeValue(forKey: key) else { return }
+        for index in all.indices {
+            change(&all[index])
+            firstExpiryNs = min(firstExpiryNs, all[index].expiresNs)
+        }
+        locks[key] = all
     }
 
     /// Grants the key's locks that need not wait any longer, and returns them.

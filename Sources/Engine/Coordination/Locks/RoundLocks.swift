@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletPeerProtocol
 internal import MartletReplication
 
 /// The locks that one read round takes on its key, by place.
@@ -21,6 +22,11 @@ struct RoundLocks: Sendable {
     private(set) var deferred = PlaceSet()
     /// When the round stops waiting.
     var untilNs: UInt64 = 0
+    /// Has the claim, if the round is a transaction's.
+    var mode = LockMode.shared
+    /// Whether another transaction has had the key during the round. Its commands must then see
+    /// the key as it is at the end.
+    var followsTransaction = false
 
     init() {}
 

@@ -27,8 +27,7 @@ extension Coordination {
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
         var locks = RoundLocks()
         if queues[head].command.request.needsLock(replicas) {
-            locks = planLocks(
-                on: key, replicas, timeoutMs: consistency.timeoutMs, &quorum, &context)
+            locks = planLocks(for: queues[head].command.request, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
         while case .ask(let place) = next {
@@ -52,8 +51,10 @@ extension Coordination {
             return false
         }
         queues.park(lane, .key)
-        let deadlineNs = queues.assignRead(
-            on: queue, consistency, isLocking: locks.isLocking, replicas)
+        let deadlineNs =
+            queues[head].command.request.locking == .claims
+            ? queues.assignRead(onlyTo: head)
+            : queues.assignRead(on: queue, consistency, isLocking: locks.isLocking, replicas)
         invariant(queues.isServed(head), "a read does not serve the command that started it")
         let id = reads.rounds.insert(
             ReadRound(
@@ -165,7 +166,7 @@ extension Coordination {
         invariant(queues[result.queue].state == .reading(id), "the queue awaits another read")
         // Writes that have arrived since the start may not be replicated yet.
         let atStart = store.releaseSnapshot(result.handle)
-        if result.shown == nil { result.shown = atStart }
+        result.shown = result.showsCurrent ? nil : result.shown ?? atStart
         let isUsable = !result.isStale && !store.hasMergedRemoteValue(result.handle)
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
@@ -231,6 +232,10 @@ extension Coordination {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
             let request = command.request
+            if request.locking == .claims {
+                beginBranch(for: dequeue(id).request, result, &store, &context)
+                continue
+            }
             if request.locking == .kept, request.needsLock(result.replicas) { break }
             if !result.isLocking, meetsLock(request, result.replicas, &context) { break }
             var evaluation = Evaluator.evaluate(request, handle: handle, &store, &context)

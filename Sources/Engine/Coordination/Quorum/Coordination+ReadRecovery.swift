@@ -208,7 +208,13 @@ extension Coordination {
             return failRead(id, round.quorum.shortfall, &store, &context)
         }
         if !isSlow, round.isAwaitingLocks {
-            let dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
+            var dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
+            // A replica that waits for a transaction has not stalled.
+            if dueNs == .max,
+                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
+            {
+                dueNs = nowNs + Self.claimCheckNs
+            }
             reads.deadlines.schedule(id, atNs: min(dueNs, round.deadlineNs), nowNs: nowNs)
             if dueNs == .max { giveUpLocking(id, &store, &context) }
             return

@@ -41,11 +41,11 @@ extension Coordination {
             serve(
                 .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
                 timeoutMs, link: link, &store, &context)
-        } else if case .lock(let id, let key, let isExclusive, let fingerprint, let timeoutMs) =
+        } else if case .lock(let id, let key, let mode, let fingerprint, let timeoutMs) =
             message
         {
             serveLock(
-                id, on: ObjectKey(key), isExclusive: isExclusive,
+                id, on: ObjectKey(key), mode: mode,
                 KeyLocks.Check(node: node, fingerprint: fingerprint, header: header),
                 timeoutMs: timeoutMs, link: link, &store, &context)
         } else if case .unlock(let id, let key) = message {

@@ -32,6 +32,18 @@ extension Coordination {
                     Evaluator.token(of: &$0, seen: seen, dot, exceptionsMax: exceptionsMax)
                 })
         }
+        send(
+            record, reply, for: command, isOverwrite: mutation.isOverwrite, handle, replicas,
+            unreached, &store, &context)
+    }
+
+    /// Replicates a record that has just been stored, and replies when enough replicas have it.
+    @inline(__always)
+    mutating func send(
+        _ record: [UInt8], _ reply: Reply, for command: PendingCommand, isOverwrite: Bool,
+        _ handle: CacheHandle, _ replicas: ReplicaSet, _ unreached: PlaceSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
         if replicas.holders == 1, replicas.isHeldHere {
             let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
@@ -41,7 +53,7 @@ extension Coordination {
             return respond(to: command.request.origin, reply, after: hold, &context)
         }
         var wantsReports =
-            mutation.isOverwrite && replicas.isHeldHere
+            isOverwrite && replicas.isHeldHere
             && !command.request.hasSeenAll(replicas, unreached)
         if injected(.ignoresUncovered) { wantsReports = false }
         var succession = replicas.succession { command.request.writeRequirement(among: $0) }

@@ -36,6 +36,8 @@ struct ReadRound: InFlight {
         let replicas: ReplicaSet
         /// The object that reads show; nil for the cached one.
         var shown: ObjectSnapshot?
+        /// Whether reads show the cached object even if it has changed during the round.
+        let showsCurrent: Bool
         let hasPrimary: Bool
         let isStale: Bool
         let isLocking: Bool

@@ -46,7 +46,8 @@ struct ReadRounds: Sendable {
             }
             return ReadRound.Result(
                 id: id, queue: round.queue, handle: round.handle, replicas: round.replicas,
-                shown: round.merged, hasPrimary: round.hasPrimary, isStale: round.isStale,
+                shown: round.merged, showsCurrent: round.locks.followsTransaction,
+                hasPrimary: round.hasPrimary, isStale: round.isStale,
                 isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
                 isComplete: round.locks.isLocking
                     && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted))

@@ -20,7 +20,11 @@ extension Request {
     /// Whether only a locking round can serve the command.
     @inline(__always)
     func needsLock(_ replicas: ReplicaSet) -> Bool {
-        (locking == .wanted || locking == .kept) && replicas.canLock
+        switch locking {
+        case .wanted, .kept: replicas.canLock
+        case .claims, .queued: replicas.isHeldHere
+        case .none, .granted, .waived, .exempt: false
+        }
     }
 
     /// Whether the command has read every write that was acknowledged before it began. Anything

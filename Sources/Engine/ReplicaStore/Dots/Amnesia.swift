@@ -31,6 +31,8 @@ extension ReplicaStore {
     ) -> Bool {
         let isKnown = cache.look(handle) { $0.object.context.highestCounter(of: actor) >= counter }
         guard actor.epochMs >= dots.trustHorizonMs, !isKnown else { return false }
+        // These are a transaction's dots, which this node has issued and not stored.
+        guard actor.epochMs > dots.inDoubtEpochMs, !isStaged(handle) else { return false }
         let (actorsMax, node) = (context.settings.contextActorsMax, context.settings.node)
         let (isFull, latest) = cache.look(handle) { cached in
             (

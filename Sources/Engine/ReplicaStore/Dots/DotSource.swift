@@ -25,6 +25,8 @@ struct DotSource: Sendable {
     private(set) var purgedEpochMs: UInt64 = 0
     /// Every own actor that was pruned from a context is older than this.
     private var unprunedEpochMs: UInt64 = 0
+    /// The highest own epoch with dots that a transaction may have stored elsewhere.
+    private(set) var inDoubtEpochMs: UInt64 = 0
     /// The durable upper bound of epochs. If the clock jumps past it, epochs stall.
     private(set) var epochCeilingMs: UInt64
     private var fallbackDots: FallbackDots
@@ -87,6 +89,12 @@ struct DotSource: Sendable {
     mutating func notePruned(ownEpochMs: UInt64) {
         unprunedEpochMs = max(unprunedEpochMs, ownEpochMs + 1)
         lastEpochMs = min(max(lastEpochMs, ownEpochMs) + 1, Actor.epochMsMax)
+    }
+
+    /// The same for an actor whose later dots a transaction may store, through any node.
+    mutating func noteInDoubt(ownEpochMs: UInt64) {
+        inDoubtEpochMs = max(inDoubtEpochMs, ownEpochMs)
+        notePruned(ownEpochMs: ownEpochMs)
     }
 
     /// All replicas have purged this own actor, and older ones, from a key.

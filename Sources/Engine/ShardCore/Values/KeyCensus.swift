@@ -34,6 +34,7 @@ public struct KeyCensus: Sendable {
     public mutating func noteGap() { databases = .all }
 
     mutating func add(_ lifetime: Lifetime, in database: Database) {
+        guard database != .system else { return }
         databases.insert(database)
         guard lifetime != .over else { return }
         while tallies.count <= database.index {

@@ -161,7 +161,7 @@ extension ClientInfo {
 }
 
 extension ClientDesk {
-    fileprivate func pause(_ kind: ClientPause.Kind, ms: UInt64) {
+    func pause(_ kind: ClientPause.Kind, ms: UInt64) {
         guard ms > 0 else { return }
         let untilNs = loop.now.monotonicNs + ms * 1_000_000
         pause.begin(kind, untilNs: untilNs)

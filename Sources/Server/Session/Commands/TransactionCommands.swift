@@ -10,8 +10,7 @@ internal import MartletSettings
 /// `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
 ///
 /// Commands are kept in their own words until `EXEC`, which waits for all before it and lets
-/// nothing after it overtake. What is on keys of one slot is carried out by one coordinator
-/// (`Transactions` in Engine); for the rest see `TransactionScript`.
+/// nothing after it overtake. `TransactionScript` says how they run.
 struct TransactionCommands: CommandHandler {
     let session: ClientSession
 
@@ -158,12 +157,19 @@ struct TransactionCommands: CommandHandler {
         }
         let slots = watched.map { $1 == session.options.database ? Position(of: $0.key).slot : nil }
         let (commands, denials) = permitted(queued.commands)
-        let script = TransactionScript(commands, watched: slots)
+        let watches = watched.map { (TransactionKey($0.key, in: $1), $0.version) }
+        let block = atomicBlock(commands, size: queued.size, watched: watches.map(\.0))
+        let script =
+            block.map(TransactionScript.init) ?? TransactionScript(commands, watched: slots)
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
         state.execution?.denials = denials
         state.execution?.words = words
         leaveCommand()
-        if script.isOneSlot {
+        if case .transaction(let part) = block?.steps.first {
+            if !part.places.isEmpty || !watches.isEmpty {
+                begin(part, watches: watches, .guarded(part.places))
+            }
+        } else if script.isOneSlot {
             begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
         } else if !script.guarded.isEmpty {
             begin(script.guarded, watches: watched.map(\.watch), .guarded(script.guarded))
@@ -174,6 +180,33 @@ struct TransactionCommands: CommandHandler {
             }
         }
         goOn()
+    }
+
+    /// Nil if the commands are applied in parts.
+    private func atomicBlock(
+        _ commands: [QueuedTransaction.Command], size: Int, watched: [TransactionKey]
+    ) -> AtomicBlock? {
+        guard desk.hasCollections, size <= ClientSession.atomicBytesMax,
+            commands.count <= Self.atomicCommandsMax,
+            let block = AtomicBlock(
+                commands, in: session.options.database, keysMax: ClientSession.atomicKeysMax),
+            session.areOrdered(block.keys + watched)
+        else { return nil }
+        return block
+    }
+
+    /// They are parsed again in one pass of the loop.
+    private static let atomicCommandsMax = 8192
+
+    private func begin(
+        _ part: AtomicBlock.Part, watches: [(key: TransactionKey, version: Int64)] = [],
+        _ expected: TransactionExecution.Expected
+    ) {
+        var options = session.transactionOptions(for: part.keys + watches.map(\.key))
+        (options.mayWrite, options.mayRunUnprotected) = (part.mayWrite, true)
+        state.execution?.expect(expected)
+        let plan = MultiKeyPlan(transaction: CommandList(part.items, watches: watches), options)
+        session.start(plan, .none, bytes: 0)
     }
 
     /// Checks permissions again, since they may have changed after a command was queued. As in
@@ -226,6 +259,7 @@ struct TransactionCommands: CommandHandler {
             state.execution = running
             switch step {
             case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
+            case .transaction(let part): begin(part, .slot(part.places))
             case .command(let index):
                 state.execution?.expect(.command(index))
                 let words = running.commands[index].words

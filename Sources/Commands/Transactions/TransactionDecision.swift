@@ -1,0 +1,125 @@
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+
+/// The write-once records that decide transactions which write several keys.
+///
+/// They are fields of a few hashes per node in the system database, so they are replicated, moved
+/// and repaired like any data. A commit record holds the transaction's writes; an abort record is
+/// written by whoever gives up waiting for it. Each is written only if the other is absent, under
+/// the hash's lock and with a majority of its primaries.
+enum TransactionDecision {
+    /// One key's part of a commit record.
+    struct Write: Sendable {
+        let key: TransactionKey
+        let record: [UInt8]
+    }
+
+    private static let stripes: UInt64 = 16
+    /// A commit record that reached only a replica which then failed must find the abort record when
+    /// that replica returns. This is as long as hints are kept by default.
+    private static let lifetimeMs: UInt64 = 7 * 86_400_000
+    private static let (commitTag, abortTag) = (UInt8(ascii: "c"), UInt8(ascii: "a"))
+
+    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is null
+    /// if the transaction is aborted. Otherwise it is the commit record, or OK for its proposer.
+    static let spec = CommandSpec(
+        "martlet.decide", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
+        categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
+        summary: "Commit or abort a transaction, unless it is decided", isInternal: true,
+        needsCollections: true, run: .key(decide))
+
+    private static func decide(_ arguments: ArgumentList) -> KeyOperation {
+        let (commit, abort) = (
+            [commitTag] + arguments.argument(2), [abortTag] + arguments.argument(2)
+        )
+        let proposal = arguments.argumentCount > 3 ? arguments.argument(3) : nil
+        return KeyOperation(
+            .readModifyWrite, payloadSize: proposal?.count ?? 0,
+            traits: [.undoesRemoval, .alwaysLocks]
+        ) { input throws(CommandFailure) in
+            let hash = try input.hash() ?? .empty
+            // With both, the commit record was never acknowledged, nor read by a quorum.
+            guard hash.field(named: abort) == nil else { return Outcome(.null) }
+            if let field = hash.field(named: commit) {
+                return Outcome(proposal == nil ? .bulk(field.value) : .ok)
+            }
+            let edit = HashEdit.set(
+                proposal == nil ? abort : commit, value: proposal ?? [],
+                deadline: .set(input.nowMs + lifetimeMs))
+            return Outcome(proposal == nil ? .null : .ok, .edit(.hash([edit])))
+        }
+    }
+
+    /// - Parameter writes: nil to propose an abort.
+    static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
+        let arguments = [name(of: id)] + (writes.map { [encode($0)] } ?? [])
+        return request(
+            Operation("martlet.decide", arguments: arguments), id.driver, id.run % stripes)
+    }
+
+    /// Removes the commit records of transactions whose writes are all stored. Only their driver's
+    /// node may: it would take a later abort record for the decision.
+    static func forget(_ ids: [TransactionID]) -> [KeyRequest] {
+        (0..<stripes).compactMap { stripe in
+            let some = ids.filter { $0.run % stripes == stripe }
+            let fields = some.map { [commitTag] + name(of: $0) }
+            return some.first.map {
+                request(Operation("HDEL", arguments: fields), $0.driver, stripe)
+            }
+        }
+    }
+
+    /// Lists the records of a node's transactions. Pass each reply to `committed(in:)`.
+    static func list(of node: NodeNumber) -> [KeyRequest] {
+        (0..<stripes).map { request(Operation("HKEYS"), node, $0) }
+    }
+
+    /// The transactions that have a commit record.
+    static func committed(in fields: [Reply]) -> [TransactionID] {
+        fields.compactMap { field in
+            guard case .bulk(let name) = field else { return nil }
+            var reader = ByteReader(name)
+            return (try? reader.readByte()) == commitTag ? try? TransactionID(from: &reader) : nil
+        }
+    }
+
+    private static func request(_ operation: Operation, _ node: NodeNumber, _ stripe: UInt64)
+        -> KeyRequest
+    {
+        var consistency = ConsistencyOverride()
+        (consistency.quorums.r, consistency.quorums.pr) = (.quorum, .quorum)
+        (consistency.quorums.w, consistency.quorums.pw) = (.quorum, .quorum)
+        return KeyRequest(
+            key: Array("decisions:\(node.rawValue):\(stripe)".utf8), operation: operation,
+            consistency: consistency, database: .system)
+    }
+
+    private static func name(of id: TransactionID) -> [UInt8] {
+        var bytes: [UInt8] = []
+        id.encode(into: &bytes)
+        return bytes
+    }
+
+    // On disk: for each write a byte for its database, its key and its record (varint length, bytes).
+    private static func encode(_ writes: [Write]) -> [UInt8] {
+        var bytes: [UInt8] = []
+        for write in writes {
+            bytes.append(write.key.database.number)
+            bytes.appendSized(write.key.bytes)
+            bytes.appendSized(write.record)
+        }
+        return bytes
+    }
+
+    static func writes(in record: [UInt8]) throws(DecodingError) -> [Write] {
+        var (reader, writes) = (ByteReader(record), [Write]())
+        while !reader.isAtEnd {
+            guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
+            let key = TransactionKey(try reader.readSized(), in: database)
+            writes.append(Write(key: key, record: try reader.readSized()))
+        }
+        return writes
+    }
+}

@@ -1,0 +1,46 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
+
+/// One key of a `Transaction`, at the coordinator that has locked it.
+struct Branch: Sendable {
+    let id: TransactionID
+    let locks: HeldLocks
+    var staged: StagedObject
+    /// The time that its commands see: as in Redis, no key expires during a transaction.
+    let nowMs: UInt64
+    var expiresNs: UInt64
+    /// Whether the driver has its record, and may commit that through any node.
+    var isPrepared = false
+    /// The record, from then on.
+    var record: [UInt8]?
+    var isRecovering = false
+
+    var key: ObjectKey { staged.entry.key }
+    var hasWrites: Bool { staged.lastDot != nil }
+}
+
+/// When transactions that may write last released keys, for `OptimisticRead`. Keys share entries by
+/// their hashes, so it may report a later time, but never an earlier one.
+struct RecentClaims: Sendable {
+    private static let count = 1 << 14
+
+    /// In ms since 1970. Empty until the first transaction.
+    private var releasedMs: [UInt64] = []
+
+    @inline(__always) var isEmpty: Bool { releasedMs.isEmpty }
+
+    mutating func note(_ key: ObjectKey, nowMs: UInt64) {
+        if isEmpty { releasedMs = Array(repeating: 0, count: Self.count) }
+        releasedMs[Self.index(of: key)] = max(nowMs, releasedMs[Self.index(of: key)])
+    }
+
+    func contains(_ key: ObjectKey, sinceMs: UInt64) -> Bool {
+        !isEmpty && releasedMs[Self.index(of: key)] >= sinceMs
+    }
+
+    private static func index(of key: ObjectKey) -> Int {
+        Int(key.position.rawValue % UInt64(count))
+    }
+}

@@ -1,0 +1,197 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// What a transaction's locks do to other commands, and how they end without its driver.
+///
+/// A transaction locks every reachable replica of a key, so each coordinator knows of it. Every
+/// command that finds such a lock takes a lock itself, which puts it in the arbiter's queue.
+extension Coordination {
+    /// How often a round that waits for a transaction checks whether that is still so.
+    static let claimCheckNs: UInt64 = 100_000_000
+    /// Locks go after this long even if their transaction could not be recovered.
+    private static let recoveryNsMax: UInt64 = 4_000_000_000
+    /// A prepared branch whose key has moved may never hear from its driver again.
+    private static let movedLeaseNs: UInt64 = 300_000_000
+
+    // MARK: Other commands
+
+    @inline(__always)
+    func meetsTransaction(_ request: Request) -> Bool {
+        if injected(.readsPassTransactions), request.operation.kind == .read { return false }
+        return keyLocks.claimCount > 0 && request.locking != .queued && request.locking != .kept
+            && keyLocks.claimsEndNs(on: request.key) != nil
+    }
+
+    /// Makes the command lock its key. If its client is here, it also waits for the transaction's
+    /// whole lease, as it would wait for a script in Redis.
+    mutating func queueBehindTransaction(_ id: EntryID, _ context: inout ShardContext) {
+        let extraMs = waitForClaimsMs(queues[id].command.request, context.now)
+        queues.update(id) { request in
+            if request.operation.kind == .blindWrite {
+                request.consistency = request.consistency.withoutReadQuorum
+            }
+            request.locking = .queued
+            request.consistency.timeoutMs += extraMs
+        }
+    }
+
+    /// The same for a transaction that waits for another, once.
+    mutating func extendWaitOfClaim(_ id: EntryID, _ now: Now) {
+        let command = queues[id].command
+        guard command.request.locking == .claims, command.arrivedNs == now.monotonicNs else {
+            return
+        }
+        let extraMs = waitForClaimsMs(command.request, now)
+        queues.update(id) {
+            $0.consistency.timeoutMs = min($0.consistency.timeoutMs + extraMs, 60_000)
+        }
+    }
+
+    private func waitForClaimsMs(_ request: Request, _ now: Now) -> UInt32 {
+        guard case .client = request.origin,
+            let endNs = keyLocks.claimsEndNs(on: request.key, except: request.claim?.id)
+        else { return 0 }
+        return UInt32(min((endNs - min(endNs, now.monotonicNs)) / 1_000_000, 60_000))
+    }
+
+    /// Answers a `begin` that may not wait, if another transaction has or wants its key.
+    mutating func rejectIfBusy(_ request: Request, _ context: inout ShardContext) -> Bool {
+        guard isBusy(request) else { return false }
+        respond(to: request.origin, TransactionStep.busy, &context)
+        return true
+    }
+
+    private func isBusy(_ request: Request) -> Bool {
+        if injected(.transactionsAlwaysWait) { return false }
+        guard keyLocks.claimCount > 0, let step = request.operation.transactionStep,
+            case .begin(_, _, mayWait: false) = step.kind
+        else { return false }
+        return keyLocks.claimsEndNs(on: request.key, except: step.id) != nil
+    }
+
+    /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,
+    /// give up: it may be ahead of them at the arbiter.
+    mutating func rejectBusySteps(
+        on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let queue = queues.queue(of: key) else { return }
+        if case .reading(let id) = queues[queue].state {
+            _ = reads.rounds.update(id) { $0.locks.followsTransaction = $0.locks.isLocking }
+        }
+        for lane in queues.waitingLanes(of: queue) {
+            for id in queues.commands(in: lane) where isBusy(queues[id].command.request) {
+                respond(to: dequeue(id).request.origin, TransactionStep.busy, &context)
+            }
+            if queues[lane].commands.count == 0 { queues.close(lane) }
+        }
+        if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
+    }
+
+    /// Whether the command is an `OptimisticRead` of a key that a transaction may have written.
+    @inline(never)
+    func isOverlapped(_ request: Request) -> Bool {
+        guard case .optimisticRead(let sinceMs) = request.operation.engineOperation else {
+            return false
+        }
+        return recentClaims.contains(request.key, sinceMs: sinceMs)
+            || request.locking != .queued && keyLocks.claimsEndNs(on: request.key) != nil
+    }
+
+    /// A transaction's lock has gone. The waits and leases of the key's other locks start now.
+    mutating func noteReleased(
+        _ claim: TransactionClaim, on key: ObjectKey, _ context: inout ShardContext
+    ) {
+        if claim.mayWrite { recentClaims.note(key, nowMs: context.now.wallMs) }
+        renewLocks(on: key, context.now)
+        guard let queue = queues.queue(of: key), case .reading(let id) = queues[queue].state else {
+            return
+        }
+        let nowNs = context.now.monotonicNs
+        _ = reads.rounds.update(id) { round in
+            let waitNs = Self.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+            round.locks.untilNs = max(round.locks.untilNs, nowNs + waitNs)
+        }
+    }
+
+    mutating func renewLocks(on key: ObjectKey, _ now: Now) {
+        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
+        keyLocks.update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
+    }
+
+    // MARK: Without the driver
+
+    /// Has the lock's transaction decided and finished by this node, before the lock goes.
+    mutating func recover(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext) {
+        guard let id = lock.claim?.id, !lock.isRecovering else { return }
+        let endNs = context.now.monotonicNs + Self.recoveryNsMax
+        keyLocks.update(on: key) {
+            if $0.owner == lock.owner { ($0.isRecovering, $0.expiresNs) = (true, endNs) }
+        }
+        context.counters.recoveries += 1
+        if injected(.dropsLocksOfLostDrivers) {
+            return keyLocks.update(on: key) { if $0.owner == lock.owner { $0.expiresNs = 0 } }
+        }
+        context.effects.append(.recoverTransaction(id))
+    }
+
+    mutating func noteRecovered(
+        _ id: TransactionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for branch in sortedBranches where branch.id == id {
+            endBranch(of: branch.key, mayCommit: true, &store, &context)
+        }
+        for (key, lock) in keyLocks.all where lock.claim?.id == id && lock.isRecovering {
+            unlock(key, of: lock.owner, &store, &context)
+        }
+    }
+
+    /// A branch that is not prepared can simply go, since its transaction cannot commit without it.
+    /// Any other waits for its recovery, or for the end of that.
+    mutating func expireBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        guard !branches.isEmpty else { return }
+        let nowNs = context.now.monotonicNs
+        for branch in sortedBranches where branch.expiresNs <= nowNs {
+            guard branch.isPrepared, !branch.isRecovering else {
+                endBranch(of: branch.key, mayCommit: true, &store, &context)
+                continue
+            }
+            branches[branch.key]?.isRecovering = true
+            branches[branch.key]?.expiresNs = nowNs + Self.recoveryNsMax
+            context.effects.append(.recoverTransaction(branch.id))
+        }
+    }
+
+    mutating func dropBranches(
+        ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for branch in sortedBranches where branch.id.driver == node && !branch.isPrepared {
+            endBranch(of: branch.key, mayCommit: false, &store, &context)
+        }
+    }
+
+    /// A move waits for the branches of earlier epochs (`oldestEpoch`), so they can go on. After a
+    /// flush, or on a replica that turns out to be unverified, what they have read is void.
+    mutating func interruptBranches(
+        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard change.isFlush || !change.isMove else { return }
+        for branch in sortedBranches where change.concerns(branch.key.position) {
+            endBranch(of: branch.key, mayCommit: true, &store, &context)
+        }
+    }
+
+    /// The driver's later steps go to the current primaries, so a branch on a node that has ceased
+    /// to be one may never hear from it again.
+    mutating func shortenBranches(where isConcerned: (Position) -> Bool, _ now: Now) {
+        for branch in sortedBranches where isConcerned(branch.key.position) && !branch.isRecovering
+        {
+            branches[branch.key]?.expiresNs = min(
+                branch.expiresNs, now.monotonicNs + Self.movedLeaseNs)
+        }
+    }
+}

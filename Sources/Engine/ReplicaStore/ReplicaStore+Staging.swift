@@ -1,0 +1,59 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRecords
+
+/// A transaction's private copy of an object.
+///
+/// Its writes have real dots, so its record can be merged by any node, any number of times. This
+/// node must therefore not give those dots to other writes while the record may still be merged.
+struct StagedObject: Sendable {
+    let base: Object
+    var entry: CacheEntry
+    /// This node's last dot in it; nil without writes.
+    fileprivate(set) var lastDot: Dot?
+    fileprivate let isBaseSpilled: Bool
+}
+
+/// Writes that are made now and stored later, or never.
+extension ReplicaStore {
+    /// Reserves the key's next dots, until `endStaging`.
+    mutating func beginStaging(_ handle: CacheHandle) -> StagedObject {
+        let (key, object, isSpilled) = withEntry(handle) { ($0.key, $0.object, $0.spill != nil) }
+        invariant(stagedKeys[key] == nil, "two transactions stage one key")
+        stagedKeys[key] = true
+        var entry = CacheEntry(key: key, object: object)
+        entry.usedSeconds = withEntry(handle) { $0.usedSeconds }
+        return StagedObject(base: object, entry: entry, isBaseSpilled: isSpilled)
+    }
+
+    /// False once this node has written the key itself, which only a failure allows. The staged
+    /// object must then get no more writes.
+    func isUndisturbed(_ staged: StagedObject) -> Bool { stagedKeys[staged.entry.key] == true }
+
+    mutating func stage(
+        _ mutation: Mutation, in staged: inout StagedObject, nowMs: UInt64,
+        _ context: inout ShardContext
+    ) {
+        let last = staged.entry.object.latestDot(of: context.settings.node)
+        let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
+        let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
+        staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
+        staged.lastDot = dot
+    }
+
+    /// The record of the staged writes; a patch if the collection is large.
+    static func record(of staged: StagedObject) -> [UInt8] {
+        let object = staged.entry.object
+        guard staged.isBaseSpilled, object.cellCount > 1,
+            let changes = CellChanges(from: staged.base, to: object, countMax: object.cellCount)
+        else { return object.encoded() }
+        return ObjectPatch.encode(outline: object.outline(), base: staged.base.context, changes)
+    }
+
+    /// - Parameter mayBeMerged: whether its record may be merged although this node has not.
+    mutating func endStaging(_ staged: StagedObject, mayBeMerged: Bool) {
+        stagedKeys[staged.entry.key] = nil
+        if mayBeMerged, let dot = staged.lastDot { dots.noteInDoubt(ownEpochMs: dot.actor.epochMs) }
+    }
+}

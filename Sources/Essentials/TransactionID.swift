@@ -1,0 +1,31 @@
+/// Names one attempt of a transaction. It is never used again.
+public struct TransactionID: Hashable, Comparable, Sendable {
+    /// The node that runs the transaction for its client.
+    public let driver: NodeNumber
+    /// Drawn at random by each event loop of each run of the driver.
+    public let run: UInt64
+    public var serial: UInt64
+
+    public init(driver: NodeNumber, run: UInt64, serial: UInt64) {
+        self.driver = driver
+        self.run = run
+        self.serial = serial
+    }
+
+    public static func < (left: Self, right: Self) -> Bool {
+        (left.driver, left.run, left.serial) < (right.driver, right.run, right.serial)
+    }
+
+    /// On disk and on the wire.
+    public func encode(into bytes: inout [UInt8]) {
+        bytes.appendLittleEndian(driver.rawValue)
+        bytes.appendLittleEndian(run)
+        bytes.appendVarint(serial)
+    }
+
+    public init(from reader: inout ByteReader) throws(DecodingError) {
+        driver = NodeNumber(rawValue: try reader.readLittleEndian())
+        run = try reader.readLittleEndian()
+        serial = try reader.readVarint()
+    }
+}
