@@ -203,6 +203,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case transactionsAlwaysWait
     /// The locks of a transaction whose driver has failed are dropped without recovering it.
     case dropsLocksOfLostDrivers
+    /// Two transactions hold a key if its arbiter has failed or returned between their requests.
+    case ignoresOtherArbiters
     /// A replica completes a patch although it lacks the writes before it.
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.

@@ -30,33 +30,40 @@ public struct TransactionClaim: Sendable, Equatable {
 
 /// The kind of lock that a coordinator asks a replica for.
 public enum LockMode: Sendable, Equatable {
-    case shared, exclusive
-    indirect case transaction(TransactionClaim, isExclusive: Bool)
-
-    public init(isExclusive: Bool, claim: TransactionClaim?) {
-        self =
-            claim.map { .transaction($0, isExclusive: isExclusive) }
-            ?? (isExclusive ? .exclusive : .shared)
+    public enum Strength: UInt8, Sendable {
+        case shared, exclusive
+        /// At the second arbiter of a partition that moves. The first is held already.
+        case secondExclusive
     }
 
-    public var isExclusive: Bool {
-        if case .transaction(_, let isExclusive) = self { isExclusive } else { self == .exclusive }
+    case plain(Strength)
+    indirect case transaction(Strength, TransactionClaim)
+
+    public init(_ strength: Strength, claim: TransactionClaim?) {
+        self = claim.map { .transaction(strength, $0) } ?? .plain(strength)
+    }
+
+    public var strength: Strength {
+        switch self {
+        case .plain(let strength), .transaction(let strength, _): strength
+        }
     }
 
     public var claim: TransactionClaim? {
-        if case .transaction(let claim, _) = self { claim } else { nil }
+        if case .transaction(_, let claim) = self { claim } else { nil }
     }
 
-    /// On the wire: a byte with 1 for exclusive and 2 if a claim follows.
+    /// On the wire: a byte with the strength, plus 4 if a claim follows.
     func encode(into bytes: inout [UInt8]) {
-        bytes.append((isExclusive ? 1 : 0) | (claim == nil ? 0 : 2))
+        bytes.append(strength.rawValue | (claim == nil ? 0 : 4))
         claim?.encode(into: &bytes)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let flags = try reader.readByte()
-        guard flags < 4 else { throw .invalid("mode of a lock") }
-        let claim = flags & 2 == 0 ? nil : try TransactionClaim(from: &reader)
-        self.init(isExclusive: flags & 1 != 0, claim: claim)
+        guard let strength = Strength(rawValue: flags & ~4) else {
+            throw .invalid("mode of a lock")
+        }
+        self.init(strength, claim: flags & 4 == 0 ? nil : try TransactionClaim(from: &reader))
     }
 }

@@ -96,7 +96,8 @@ struct Trace {
             return "check \(Text.show(key.bytes))"
         case .lock(let id, let key, let mode, _, _):
             keys[id] = key.bytes
-            return "lock \(Text.show(key.bytes))" + (mode.isExclusive ? ", exclusively" : "")
+            return "lock \(Text.show(key.bytes))"
+                + (mode.strength == .shared ? "" : ", exclusively")
                 + (mode.claim.map { ", for transaction \($0.id.serial)" } ?? "")
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes

@@ -50,7 +50,7 @@ enum PeerSamples {
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
         .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
-        .lock(id: 27, key: key, mode: .exclusive, fingerprint: .max, patienceMs: 1000),
+        .lock(id: 27, key: key, mode: .plain(.exclusive), fingerprint: .max, patienceMs: 1000),
         .lock(
             id: 31, key: key,
             mode: .transaction(

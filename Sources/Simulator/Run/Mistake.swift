@@ -105,6 +105,7 @@ enum Mistake: Sendable {
         return switch bug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
+            .ignoresOtherArbiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome:
             .races

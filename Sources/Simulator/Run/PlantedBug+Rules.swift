@@ -53,7 +53,8 @@ extension PlantedBug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.linearizable]
-        case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers:
+        case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
+            .ignoresOtherArbiters:
             [.transactionsAtomic]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .leavesOutOfTurn: [.inTheirTurn]

@@ -123,6 +123,20 @@ extension Coordination {
         keyLocks.update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
+    /// An arbiter that has failed may return without its locks, so this replica takes its part for
+    /// the transactions that may have had them. Those that were still waiting there start again.
+    mutating func strengthenClaims(ofArbiter node: NodeNumber, _ context: inout ShardContext) {
+        guard keyLocks.claimCount > 0 else { return }
+        for (key, lock) in keyLocks.all where lock.claim != nil && lock.isGranted {
+            let replicas = context.routing.replicas(of: key)
+            let arbiter = (0..<replicas.primaries).map { replicas.nodes[$0] }.filter {
+                $0 == node || $0 == context.routing.node || context.routing.canReach($0)
+            }.min()
+            guard arbiter == node else { continue }
+            keyLocks.update(on: key) { if $0.owner == lock.owner { $0.strength = .exclusive } }
+        }
+    }
+
     // MARK: Without the driver
 
     /// Has the lock's transaction decided and finished by this node, before the lock goes.

@@ -45,7 +45,9 @@ extension Coordination {
         guard let lock = keyLocks.remove(owner, from: key) else { return }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
         if let claim = lock.claim { noteReleased(claim, on: key, &context) }
-        if lock.isExclusive { grantLocks(on: key, &store, &context) }
+        if lock.isExclusive || keyLocks.claimCount > 0 || lock.claim != nil {
+            grantLocks(on: key, &store, &context)
+        }
     }
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
@@ -90,6 +92,7 @@ extension Coordination {
     ) {
         stalledPeers.remove(node)
         dropBranches(ofDriver: node, &store, &context)
+        strengthenClaims(ofArbiter: node, &context)
         for (key, lock) in keyLocks.all
         where lock.check?.node == node || lock.claim?.id.driver == node {
             if lock.claim != nil, lock.isGranted {

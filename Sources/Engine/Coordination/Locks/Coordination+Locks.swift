@@ -114,7 +114,7 @@ extension Coordination {
         quorum.hold()
         var locks = RoundLocks(at: places, of: replicas)
         locks.untilNs = context.now.monotonicNs + Self.lockWaitNs(timeoutMs: timeoutMs)
-        locks.mode = LockMode(isExclusive: false, claim: request.claim)
+        locks.mode = LockMode(.shared, claim: request.claim)
         locks.followsTransaction =
             keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
         return locks
@@ -145,7 +145,7 @@ extension Coordination {
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<replicas.holders where places.contains(place) {
             let mode = LockMode(
-                isExclusive: round.locks.arbiters.contains(place), claim: round.locks.mode.claim)
+                round.locks.strength(at: place, of: replicas), claim: round.locks.mode.claim)
             guard place == replicas.own else {
                 let message = PeerMessage.lock(
                     id: id, key: PeerKey(round.key), mode: mode,

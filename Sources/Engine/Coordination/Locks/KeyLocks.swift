@@ -10,7 +10,9 @@ internal import MartletRecords
 /// they only avoid conflicts: writes that race without them are merged.
 ///
 /// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
-/// its owner fails: the transaction may have committed, and is recovered first.
+/// its owner fails: the transaction may have committed, and is recovered first. Between a
+/// transaction's lock and another, an exclusive one also excludes a shared one. They meet only if
+/// the arbiter has failed or returned between the two requests.
 struct KeyLocks: Sendable {
     /// A lock belongs to a read round.
     struct Owner: Equatable, Sendable {
@@ -28,7 +30,7 @@ struct KeyLocks: Sendable {
 
     struct Lock: Sendable {
         let owner: Owner
-        let isExclusive: Bool
+        var strength: LockMode.Strength
         var expiresNs: UInt64
         var claim: TransactionClaim?
         /// Whether its transaction is being recovered.
@@ -40,9 +42,18 @@ struct KeyLocks: Sendable {
 
         init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
             self.owner = owner
-            (isExclusive, claim) = (mode.isExclusive, mode.claim)
+            (strength, claim) = (mode.strength, mode.claim)
             self.expiresNs = expiresNs
             self.check = check
+        }
+
+        var isExclusive: Bool { strength != .shared }
+
+        /// Whether it waits for a granted lock of another round that has a different arbiter. A
+        /// second arbiter's lock does not: that round may be waiting at the first.
+        fileprivate func yields(to other: Lock) -> Bool {
+            guard other.isGranted, claim != nil || other.claim != nil else { return false }
+            return strength == .exclusive || other.isExclusive
         }
     }
 
@@ -99,7 +110,7 @@ struct KeyLocks: Sendable {
 
     /// Grants the key's locks that need not wait any longer, and returns them.
     mutating func grant(on key: ObjectKey) -> InlineFirst<Lock> {
-        locks[key]?.grant() ?? InlineFirst()
+        locks[key]?.grant(besideClaims: claimCount > 0) ?? InlineFirst()
     }
 
     /// The locks that have expired. Scans the table only if one may have.
@@ -124,12 +135,15 @@ extension [KeyLocks.Lock] {
         return true
     }
 
-    fileprivate mutating func grant() -> InlineFirst<KeyLocks.Lock> {
+    fileprivate mutating func grant(besideClaims: Bool) -> InlineFirst<KeyLocks.Lock> {
         var (granted, isTaken) = (InlineFirst<KeyLocks.Lock>(), false)
         for index in indices {
             if injected(.sharesExclusiveLocks) { isTaken = false }
             let mustWait = self[index].isExclusive && exchange(&isTaken, with: true)
             guard !mustWait, !self[index].isGranted else { continue }
+            var mayYield = besideClaims
+            if injected(.ignoresOtherArbiters) { mayYield = false }
+            if mayYield, contains(where: self[index].yields(to:)) { continue }
             self[index].isGranted = true
             granted.append(self[index])
         }

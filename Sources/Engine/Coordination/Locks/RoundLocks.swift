@@ -23,7 +23,7 @@ struct RoundLocks: Sendable {
     /// When the round stops waiting.
     var untilNs: UInt64 = 0
     /// Has the claim, if the round is a transaction's.
-    var mode = LockMode.shared
+    var mode = LockMode.plain(.shared)
     /// Whether another transaction has had the key during the round. Its commands must then see
     /// the key as it is at the end.
     var followsTransaction = false
@@ -45,6 +45,14 @@ struct RoundLocks: Sendable {
         guard let other = replicas.nextPrimaries.flatMap(arbiter), other != current else { return }
         arbiters.insert(other)
         deferred.insert(replicas.nodes[other] < replicas.nodes[current] ? current : other)
+    }
+
+    func strength(at place: Int, of replicas: ReplicaSet) -> LockMode.Strength {
+        guard arbiters.contains(place) else { return .shared }
+        let isSecond = (0..<replicas.holders).contains {
+            arbiters.contains($0) && replicas.nodes[$0] < replicas.nodes[place]
+        }
+        return isSecond ? .secondExclusive : .exclusive
     }
 
     /// The place has granted or refused its lock. Returns the places to ask now.
