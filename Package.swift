@@ -343,7 +343,7 @@ let package = Package(
                 "Essentials", "Hashing", "Histories", "MartletClient", "PeerProtocol", "Platform",
                 "RESP", "TestSupport",
             ],
-            data: ["Clients"]),
+            data: ["Clients", "Programs"]),
         tests(
             "FuzzTests",
             [

@@ -105,26 +105,22 @@ extension ClusterScenarios.ClientScenarios {
 
     // MARK: redis-benchmark
 
-    /// Its default tests whose commands exist here; the others are of lists, sets, hashes and
-    /// sorted sets: lpush rpush lpop rpop lrange sadd spop hset zadd zpopmin.
-    private static let benchmarks = "ping_inline,ping_mbulk,set,get,incr,mset"
-
     @Test(
         .enabled(if: Installed.redisBenchmark, "redis-benchmark is not installed"),
         arguments: [
             ["-P", "1"], ["-P", "16"], ["-P", "16", "-3"], ["-r", "1000", "--threads", "2"],
         ]
     )
-    func `redis-benchmark runs its tests of supported commands`(_ options: [String]) throws {
+    func `redis-benchmark runs all its default tests`(_ options: [String]) throws {
         let cluster = try Cluster(nodes: 3)
         let run = try Run(
             "redis-benchmark",
-            ["-p", "\(cluster[0].port)", "-t", Self.benchmarks, "-n", "1000", "-c", "20", "-q"]
-                + options, within: .seconds(120))
+            ["-p", "\(cluster[0].port)", "-n", "400", "-c", "20", "-q"] + options,
+            within: .seconds(120))
         #expect(run.isSuccess, "\(run.output)\(run.errors)")
         #expect(!run.output.contains("Error"), "\(run.output)")
         let lines = run.output.split { $0 == "\n" || $0 == "\r" }
-        #expect(lines.count { $0.contains("requests per second") } == 6, "\(run.output)")
+        #expect(lines.count { $0.contains("requests per second") } == 20, "\(run.output)")
     }
 
     @Test(.enabled(if: Installed.redisBenchmark, "redis-benchmark is not installed"))

@@ -47,9 +47,18 @@ class Connection:
 
     def pipeline(self, commands: Sequence[Command]) -> list[Any]:
         """Sends all commands before it reads, so their replies must be short."""
-        name = commands[0][0]
+        self.send(commands)
+        return self._replies(commands)
+
+    def send(self, commands: Sequence[Command]) -> None:
         try:
             self.socket.sendall(b"".join(map(encode, commands)))
+        except OSError as error:
+            raise NotMeasured(FAILED, f"{commands[0][0]}: {error}") from error
+
+    def _replies(self, commands: Sequence[Command]) -> list[Any]:
+        name = commands[0][0]
+        try:
             return [self._reply() for _ in commands]
         except TimeoutError as error:
             reason = f"no reply to {name} in {REPLY_SECONDS_MAX} s"
@@ -58,10 +67,15 @@ class Connection:
             raise NotMeasured(FAILED, f"{name}: {error}") from error
 
     def expect(self, command: Command, expected: object) -> None:
-        [reply] = self.pipeline([command])
+        self.send([command])
+        self.expect_last([command], expected)
+
+    def expect_last(self, commands: Sequence[Command], expected: object) -> None:
+        """Reads the replies to commands that were sent, and checks the last one."""
+        reply = self._replies(commands)[-1]
         if reply != expected:
             raise NotMeasured(
-                FAILED, f"{command[0]} replied {reply!r:.80} instead of {expected!r:.80}")
+                FAILED, f"{commands[-1][0]} replied {reply!r:.80} instead of {expected!r:.80}")
 
     def _reply(self) -> Any:
         if self.stream.peek(1).startswith(b"-"):

@@ -296,6 +296,42 @@ def rest_after_work(address):
         time.sleep(REPLY_SECONDS_MAX)
 
 
+def loop_in_scripts(address):
+    with Crowd(address, 8) as crowd:
+        for index, each in enumerate(crowd.connections):
+            each.send(encode("EVAL", "while true do end", 1, f"script:{index}"))
+        for each in crowd.connections:
+            each.skip()
+
+
+def allocate_in_scripts(address):
+    script = "local t = {} for i = 1, 1e9 do t[i] = string.rep('x', 1e5) .. i end"
+    with Crowd(address, 8) as crowd:
+        while True:
+            crowd.send(encode("EVAL", script, 0))
+            for each in crowd.connections:
+                each.skip()
+
+
+def call_in_scripts(address):
+    pipeline(address, [encode("EVAL", "while true do redis.call('incr', KEYS[1]) end", 1, "rude")])
+
+
+def subscribe_without_reading(address):
+    with Crowd(address, 200, buffer=4096) as crowd:
+        crowd.send(encode("SUBSCRIBE", "news"))
+        pipeline(address, [encode("PUBLISH", "news", b"v" * 10_000)] * 100)
+
+
+def subscribe_to_patterns(address):
+    with Connection(address) as connection:
+        for start in range(0, 10_000, 500):
+            patterns = [f"*a*b*{index}?" for index in range(start, start + 500)]
+            connection.send(encode("PSUBSCRIBE", *patterns))
+            connection.skip(len(patterns))
+        pipeline(address, [encode("PUBLISH", "ab" * 50, "v")] * 100)
+
+
 class Crowd:
     """Many connections at once."""
 
@@ -380,6 +416,11 @@ ALL = {
     "keys": Rude("20 pipelined KEYS of 100,000", list_keys, prepare_many_keys),
     "scan": Rude("20 pipelined SCANs of 100,000", scan_widely, prepare_many_keys),
     "siblings": Rude("8 pipelined blind DPUTs of 16 MB", write_blindly, is_large=True),
+    "endless": Rude("8 endless scripts", loop_in_scripts),
+    "greedy": Rude("8 scripts that allocate without end", allocate_in_scripts),
+    "calls": Rude("a script that calls INCR without end", call_in_scripts),
+    "subscribers": Rude("200 subscribers that do not read", subscribe_without_reading),
+    "patterns": Rude("PUBLISH to 10,000 patterns", subscribe_to_patterns),
     "connects": Rude("connects without end", connect_often),
     "crowd": Rude("10,000 idle connections", connect_idly),
     "trickle": Rude("900 commands, byte by byte", trickle),

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import datatypes
+from . import datatypes, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -263,6 +263,8 @@ SECTIONS = {
     "ycsb": Section("YCSB A, B, C, D and F on three nodes", ycsb),
     "types": Section(
         "collections beside Kvrocks (on PATH, or $KVROCKS), and cost by size", datatypes.measure),
+    "programs": Section(
+        "locks, scripts, transactions, jobs and idle waiters, beside Redis", workloads.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
     "instructions": Section(
         "instructions a request, beside those recorded and another build's", instructions.measure),

@@ -32,7 +32,6 @@ equal(b.get_many(["many:1", "many:99", "absent"]), {"many:1": 1, "many:99": 99})
 equal(a.delete_many(["many:0", "many:1", "absent"]), 2)
 equal(b.get_many(["many:0", "many:1"]), {})
 
-# django-redis adds up by itself where there is no EVAL, and fails then on keys that are absent.
 true(a.set("count", 1), "set")
 equal(b.incr("count"), 2)
 equal(a.incr("count", 10), 12)

@@ -12,6 +12,7 @@ import MartletPeerProtocol
 extension Format {
     static let all = [
         peerMessages, handshake, control, topology, change, keyRequest, object, contextToken,
+        patch, cellQuery,
     ]
 
     /// The payload of a frame: header and messages.
@@ -103,6 +104,29 @@ extension Format {
         guard let object = try? Object(decoding: bytes) else { return nil }
         Samples.use(object)
         return object.encoded()
+    }
+
+    private static let patch = Format(
+        name: "patches", samples: Samples.patches, seal: object.seal
+    ) { bytes in
+        guard let patch = try? ObjectPatch(decoding: bytes) else { return nil }
+        for own in Samples.collections {
+            if let completion = patch.completed(with: own) {
+                var merged = own
+                _ = merged.merge(completion.object)
+                Samples.use(merged)
+            }
+        }
+        return bytes
+    }
+
+    private static let cellQuery = Format(
+        name: "cell queries",
+        samples: Samples.collections.map { CellQuery($0, withSketch: true).encoded() }
+    ) { bytes in
+        guard let query = try? CellQuery(decoding: bytes) else { return nil }
+        for object in Samples.collections { _ = query.patch(to: object) }
+        return query.encoded()
     }
 
     private static let contextToken = Format(

@@ -44,6 +44,28 @@ enum Samples {
         return [counter, siblings, expired, deleted, persisted, covered, added]
     }()
 
+    /// Successive versions of one key.
+    static let collections: [Object] = {
+        let names = (0..<12).map { [UInt8($0)] }
+        var object = Object()
+        let edits: [Edits] = [
+            .sortedSet(names.map { .set($0, score: 2) }), .sortedSet([.increment([3], by: 1)]),
+            .list([.pushLast(names)]), .list([.remove(0..<1)]),
+        ]
+        return edits.map {
+            write(.edit($0), by: 1, to: &object)
+            return object
+        }
+    }()
+
+    static let patches: [[UInt8]] = zip(collections, collections.dropFirst()).flatMap { old, new in
+        let based = CellChanges(from: old, to: new).map {
+            ObjectPatch.encode(outline: new.outline(), base: old.context, $0)
+        }
+        return [new.outline(), based, CellQuery(old, withSketch: true).patch(to: new)]
+            .compactMap { $0 }
+    }
+
     private static func dot(_ counter: UInt64, by node: UInt16) -> Dot {
         Dot(actor: Actor(node: NodeNumber(rawValue: node), epochMs: 70), counter: counter)
     }
