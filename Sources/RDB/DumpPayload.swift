@@ -11,7 +11,7 @@ public enum DumpPayload {
         /// Also a duplicate element, a NaN score or an empty collection.
         case badFormat
         case tooLarge
-        /// The text names the type, such as "stream".
+        /// The text names the type, such as "array".
         case unsupported(String)
     }
 

@@ -27,7 +27,7 @@ struct PackedReader {
         }
     }
 
-    private init(_ bytes: [UInt8], _ format: Format) throws {
+    init(_ bytes: [UInt8], _ format: Format) throws {
         self.format = format
         input = RDBInput(bytes)
         switch format {
@@ -49,7 +49,8 @@ struct PackedReader {
 
     private var invalid: RDBError { .corrupt("invalid \(format)") }
 
-    private mutating func next() throws -> [UInt8]? {
+    /// Throws `truncated` if the container is cut short.
+    mutating func next() throws -> [UInt8]? {
         let entry =
             switch format {
             case .zipmap: try readZipmapEntry()

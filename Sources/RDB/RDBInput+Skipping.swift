@@ -2,21 +2,8 @@
 // find its end. Every iteration consumes input, which bounds the loops.
 
 extension RDBInput {
-    private static let streamIDSize: UInt64 = 16
-    private static let timeSize: UInt64 = 8
-
-    /// - Parameter revision: 1 to 5; each adds fields to the one before.
-    mutating func skipStream(revision: Int) throws {
-        // Nodes: an ID and a listpack.
-        for _ in 0..<(try readLength()) {
-            try skipString()
-            try skipString()
-        }
-        // The length and last ID; then the first ID, the last deleted ID and the entries added.
-        try skipLengths(revision >= 2 ? 8 : 3)
-        for _ in 0..<(try readLength()) { try skipConsumerGroup(revision: revision) }
-        guard revision >= 4 else { return }
-        // Idempotent producers: two settings, each producer's recent IDs, and two counters.
+    /// A stream's idempotent producers: two settings, each one's recent IDs, and two counters.
+    mutating func skipStreamProducers() throws {
         try skipLengths(2)
         for _ in 0..<(try readLength()) {
             try skipString()
@@ -26,29 +13,6 @@ extension RDBInput {
             }
         }
         try skipLengths(2)
-    }
-
-    private mutating func skipConsumerGroup(revision: Int) throws {
-        // The name and last ID; then the entries read.
-        try skipString()
-        try skipLengths(revision >= 2 ? 3 : 2)
-        // Pending entries: an ID, a delivery time and a delivery count.
-        for _ in 0..<(try readLength()) {
-            try skip(Self.streamIDSize + Self.timeSize)
-            try skipLengths(1)
-        }
-        // Consumers: a name, one or two times, and pending IDs.
-        for _ in 0..<(try readLength()) {
-            try skipString()
-            try skip(revision >= 3 ? 2 * Self.timeSize : Self.timeSize)
-            try skipStreamIDs()
-        }
-        // Entries released by XNACK.
-        if revision >= 5 { try skipStreamIDs() }
-    }
-
-    private mutating func skipStreamIDs() throws {
-        for _ in 0..<(try readLength()) { try skip(Self.streamIDSize) }
     }
 
     /// An array of Redis 8.8: a count, an optional insertion index, and tagged elements by index.

@@ -20,6 +20,7 @@ extension Value {
         case .hash where version.hasFieldExpiry && hasFieldExpiry:
             version.isValkey ? .expiringHashByVendor : .expiringHash
         case .hash: .hash
+        case .stream: version.number < RDBVersion.redis7.number ? .stream1 : .stream2
         }
     }
 }
@@ -61,6 +62,7 @@ extension [UInt8] {
                 appendLittleEndian(member.score.bitPattern)
             }
         case .hash(let fields): appendRDB(fields, as: type)
+        case .stream(let stream): appendRDB(stream, as: type)
         }
     }
 

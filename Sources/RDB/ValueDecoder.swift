@@ -3,12 +3,12 @@ public import MartletObjects
 
 /// What a serialized value turned out to be.
 public enum RDBContents: Sendable, Equatable {
-    /// A collection has at least one element, no duplicate names and no NaN score.
+    /// A collection has no duplicate names and no NaN score. Only a stream can be empty.
     case value(Value)
     /// A collection without elements, which old releases of Redis could save.
     case empty
     case tooLarge
-    /// The text names the type, such as "stream" or "module type ReJSON-RL".
+    /// The text names the type, such as "array" or "module type ReJSON-RL".
     case unsupported(String)
 }
 
@@ -62,8 +62,8 @@ struct ValueDecoder {
             return try finish(.hash(fields), count: fields.count, unique: fields.map(\.name))
         case .stream1, .stream2, .stream3, .stream4, .stream5:
             let revisions: [TypeCode] = [.stream1, .stream2, .stream3, .stream4, .stream5]
-            try input.skipStream(revision: revisions.count { $0.rawValue <= type.rawValue })
-            return .unsupported("stream")
+            let revision = revisions.count { $0.rawValue <= type.rawValue }
+            return try StreamDecoder.decode(revision: revision, from: &input, sizeMax: budget)
         case .array:
             try input.skipArray()
             return .unsupported("array")

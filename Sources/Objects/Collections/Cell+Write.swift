@@ -7,7 +7,7 @@ public struct WriteEvent: Sendable, Equatable {
     public let stamp: Timestamp
 }
 
-/// A write to the cell of a hash, set or sorted set.
+/// A write to the cell of a hash, set, sorted set or stream.
 protocol CellEdit {
     var name: [UInt8] { get }
     /// - Parameter order: the place in insertion order, should the element be new.

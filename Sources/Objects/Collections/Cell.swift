@@ -65,7 +65,7 @@ struct RunMark: Sendable, Equatable {
 /// Invariant: `entries` is sorted by dot and kind, without repetition.
 struct Cell: Sendable, Equatable {
     /// Cells sort by this and then by name. It is the name's hash, and thus the scan cursor, except
-    /// in lists, where it is the first word of the position.
+    /// in lists and streams, where it is the first word of the name.
     let key: UInt64
     /// A field, a member or a list position; empty in a HyperLogLog.
     let name: [UInt8]

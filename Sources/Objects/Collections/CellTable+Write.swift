@@ -18,6 +18,12 @@ extension CellTable {
             } else {
                 for edit in edits { apply(edit, event) }
             }
+        case .stream(let edits):
+            for range in edits.removedRanges {
+                let ranks = rank(of: range.start)..<rank(of: range.end)
+                if !ranks.isEmpty { replace(ranks, with: PackedItems()) }
+            }
+            apply(edits.writes, event)
         case .hyperLogLog(let bytes): replace(cells.indices, with: items([([], bytes)], event))
         }
         setTypeEntries([event])

@@ -52,6 +52,7 @@ struct CellFacts {
     ) throws(DecodingError) {
         let bytes = item.bytes
         guard type != .list || ListPosition.isValid(item.name),
+            type != .stream || StreamName.isValid(item.name),
             type != .hyperLogLog || item.nameRange.isEmpty
         else { throw .invalid("cell name") }
         // On the wire: never change the mixing of the digest.

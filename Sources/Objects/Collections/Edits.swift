@@ -7,6 +7,7 @@ public enum Edits: Sendable, Equatable {
     case set([SetEdit])
     case sortedSet([SortedSetEdit])
     case list([ListEdit])
+    case stream(StreamEdits)
     /// The key's new `HYLL` string. It merges by register with concurrent ones, and keeps the TTL,
     /// also that of a plain string which it replaces.
     case hyperLogLog([UInt8])
@@ -19,6 +20,7 @@ public enum Edits: Sendable, Equatable {
         case .sortedSet(let edits):
             edits.allSatisfy { if case .remove = $0 { true } else { false } }
         case .list(let edits): edits.allSatisfy { if case .remove = $0 { true } else { false } }
+        case .stream(let edits): edits.isRemoval
         case .hyperLogLog: false
         }
     }
@@ -29,6 +31,7 @@ public enum Edits: Sendable, Equatable {
         case .set: .set
         case .sortedSet: .sortedSet
         case .list: .list
+        case .stream: .stream
         case .hyperLogLog: .hyperLogLog
         }
     }

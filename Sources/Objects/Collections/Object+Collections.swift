@@ -122,6 +122,7 @@ extension Object {
         case .sortedSet(let members):
             edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
         case .list(let values): edits = .list([.pushLast(values)])
+        case .stream(let stream): edits = .stream(StreamEdits(stream))
         }
         create(edits.type, deadlineMs: deadlineMs, event)
         fill(edits, event, nowMs: nowMs)

@@ -23,6 +23,7 @@ extension Value {
             fields.reduce(0) { $0 + $1.name.count + $1.value.count + overhead }
         case .set(let members), .list(let members): members.reduce(0) { $0 + $1.count + overhead }
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count + overhead }
+        case .stream(let stream): StreamEdits(stream).growthMax
         }
     }
 }
@@ -88,6 +89,7 @@ extension Edits {
                 case .remove: size
                 }
             }
+        case .stream(let edits): return edits.growthMax
         case .hyperLogLog(let bytes): return bytes.count + overhead
         }
     }

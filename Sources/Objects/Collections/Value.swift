@@ -8,6 +8,7 @@ public enum Value: Sendable, Equatable {
     case set([[UInt8]])
     case sortedSet([ScoredMember])
     case list([[UInt8]])
+    case stream(StreamValue)
 }
 
 /// One field of a hash.
@@ -48,7 +49,8 @@ public enum CollectionType: UInt8, Sendable, CaseIterable {
     case list = 4
     /// Clients see it as a string.
     case hyperLogLog = 5
+    case stream = 6
 
     /// Whether cells sort by their names, and not by the hashes of these.
-    var isOrderedByName: Bool { self == .list }
+    var isOrderedByName: Bool { self == .list || self == .stream }
 }

@@ -2,13 +2,14 @@ internal import MartletEssentials
 
 /// What a key of any type shows to a command at one moment.
 public struct KeyView: Sendable {
-    /// A HyperLogLog is a string. A collection is never empty.
+    /// A HyperLogLog is a string. Only a stream can be empty.
     public enum Contents: Sendable {
         case string([UInt8])
         case hash(HashView)
         case set(SetView)
         case sortedSet(SortedSetView)
         case list(ListView)
+        case stream(StreamView)
     }
 
     public let contents: Contents
@@ -28,6 +29,7 @@ extension KeyView.Contents {
         case .set(let set): .set(set.allMembers())
         case .sortedSet(let set): .sortedSet(set.members(in: 0..<set.count))
         case .list(let list): .list(list.elements(in: 0..<list.count))
+        case .stream(let stream): .stream(stream.value)
         }
     }
 }
@@ -41,6 +43,7 @@ extension Object {
         case .set: "set"
         case .sortedSet: "zset"
         case .list: "list"
+        case .stream: "stream"
         }
     }
 
@@ -64,6 +67,7 @@ extension Object {
             case .set: .set(SetView(table: table))
             case .sortedSet: .sortedSet(SortedSetView(table: table))
             case .list: .list(ListView(table: table))
+            case .stream: .stream(StreamView(table: table))
             case .hyperLogLog: .string(table.hyperLogLogBytes)
             }
         return KeyView(contents: contents, deadlineMs: deadlineMs)

@@ -1,0 +1,140 @@
+/// The writes of one command to a stream. Ranges are removed first, whatever the order of calls.
+public struct StreamEdits: Sendable, Equatable {
+    struct Write: Sendable, Equatable, CellEdit {
+        let name: [UInt8]
+        /// Nil removes the cell.
+        var value: [UInt8]?
+
+        func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64) {
+            if let value { cell.assign(bytes: value, event) } else { cell.entries.removeAll() }
+        }
+    }
+
+    /// The names from `start` up to but not including `end`.
+    struct NameRange: Sendable, Equatable {
+        let start: [UInt8]
+        let end: [UInt8]
+    }
+
+    private(set) var removedRanges: [NameRange] = []
+    private(set) var writes: [Write] = []
+
+    public init() {}
+
+    /// The writes that build `stream` from nothing.
+    init(_ stream: StreamValue) {
+        set(stream.metadata)
+        for (index, entry) in stream.entries.enumerated() {
+            if index > 0, stream.entries[index - 1].id == entry.id {
+                writes[writes.count - 1].value? += entry.cell
+            } else {
+                add(entry)
+            }
+        }
+        for group in stream.groups {
+            set(group.state)
+            for consumer in group.consumers { set(consumer, inGroup: group.state.name) }
+            for entry in group.pending { add(entry, toGroup: group.state.name) }
+        }
+    }
+
+    /// Nil if there is nothing to write.
+    public var mutation: Mutation? {
+        removedRanges.isEmpty && writes.isEmpty ? nil : .edit(.stream(self))
+    }
+
+    /// The metadata does not count, because `XDEL` has to update it.
+    var isRemoval: Bool {
+        writes.allSatisfy { $0.value == nil || $0.name == StreamName.metadata }
+    }
+
+    /// An upper bound of what the writes add to a payload size.
+    var growthMax: Int {
+        writes.reduce(0) { size, write in
+            size + (write.value.map { write.name.count + $0.count + CellTable.entryOverhead } ?? 0)
+        }
+    }
+
+    // MARK: Entries
+
+    public mutating func set(_ metadata: StreamMetadata) {
+        writes.append(Write(name: StreamName.metadata, value: metadata.cell))
+    }
+
+    public mutating func add(_ entry: StreamEntry) {
+        writes.append(Write(name: StreamName.entries + entry.id.bytes, value: entry.cell))
+    }
+
+    public mutating func removeEntry(_ id: StreamID) {
+        writes.append(Write(name: StreamName.entries + id.bytes))
+    }
+
+    public mutating func removeEntries(through id: StreamID) {
+        removedRanges.append(
+            NameRange(start: StreamName.entries, end: StreamName.entries + id.bytes + [0]))
+    }
+
+    // MARK: Groups
+
+    public mutating func set(_ group: StreamGroup) {
+        writes.append(Write(name: StreamName.groups + group.name, value: group.cell))
+    }
+
+    /// Also removes what concurrent writes have left of an earlier group with the same name.
+    public mutating func create(_ group: StreamGroup) {
+        removeMembers(ofGroup: group.name)
+        set(group)
+    }
+
+    public mutating func removeGroup(_ name: [UInt8]) {
+        removeMembers(ofGroup: name)
+        writes.append(Write(name: StreamName.groups + name))
+    }
+
+    public mutating func set(_ consumer: StreamConsumer, inGroup group: [UInt8]) {
+        let name = StreamName.consumers(of: group) + consumer.name
+        writes.append(Write(name: name, value: consumer.cell))
+    }
+
+    /// Returns the number of its pending entries, which are removed with it.
+    public mutating func removeConsumer(_ name: [UInt8], from group: StreamGroupView) -> Int {
+        let pending = group.pending(of: name)
+        for entry in pending { removePending(entry.id, from: group) }
+        removeAll(withPrefix: StreamName.owned(in: group.state.name, by: name))
+        writes.append(Write(name: StreamName.consumers(of: group.state.name) + name))
+        return pending.count
+    }
+
+    /// Adds a pending entry, or takes it from its current consumer.
+    public mutating func set(_ entry: PendingEntry, in group: StreamGroupView) {
+        removeOwners(of: entry.id, in: group)
+        add(entry, toGroup: group.state.name)
+    }
+
+    public mutating func removePending(_ id: StreamID, from group: StreamGroupView) {
+        removeOwners(of: id, in: group)
+        writes.append(Write(name: StreamName.pending(of: group.state.name) + id.bytes))
+    }
+
+    private mutating func add(_ entry: PendingEntry, toGroup group: [UInt8]) {
+        let id = entry.id.bytes
+        writes.append(Write(name: StreamName.pending(of: group) + id, value: entry.cell))
+        writes.append(Write(name: StreamName.owned(in: group, by: entry.consumer) + id, value: []))
+    }
+
+    private mutating func removeOwners(of id: StreamID, in group: StreamGroupView) {
+        for owner in group.owners(of: id) {
+            writes.append(Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+        }
+    }
+
+    private mutating func removeMembers(ofGroup name: [UInt8]) {
+        removeAll(withPrefix: StreamName.consumers(of: name))
+        removeAll(withPrefix: StreamName.pending(of: name))
+        removeAll(withPrefix: StreamName.owned(in: name))
+    }
+
+    private mutating func removeAll(withPrefix prefix: [UInt8]) {
+        removedRanges.append(NameRange(start: prefix, end: StreamName.end(of: prefix)))
+    }
+}
