@@ -101,6 +101,12 @@ public struct EvaluationInput: Sendable {
         return list
     }
 
+    func stream() throws(CommandFailure) -> StreamView? {
+        guard let contents else { return nil }
+        guard case .stream(let stream) = contents else { throw .wrongType }
+        return stream
+    }
+
     /// Rejects a string of `size + added` bytes if that exceeds the limit.
     @inline(__always)
     func checkSize(_ size: Int, adding added: Int = 0) throws(CommandFailure) {

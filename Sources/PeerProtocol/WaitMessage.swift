@@ -22,22 +22,31 @@ public struct WaitMessage: Sendable, Equatable {
         case turn = 7
     }
 
+    /// What the key must hold for the waiter to go on.
+    public enum Want: Sendable, Hashable {
+        case list
+        case sortedSet
+        /// A stream entry with a greater ID.
+        case entry(afterMs: UInt64, sequence: UInt64)
+        /// A stream entry that this consumer group has not been delivered.
+        case group([UInt8])
+    }
+
     public var step: Step
     /// Unique among the blocked commands of its node.
     public let waiter: UInt64
     public let key: PeerKey
-    /// Whether it pops from a sorted set rather than a list.
-    public let wantsSortedSet: Bool
+    public let want: Want
     /// When it began to wait, by the cluster clock: its place at a home that does not know it.
     public let sinceMs: UInt64
 
     public init(
-        _ step: Step, waiter: UInt64, key: PeerKey, wantsSortedSet: Bool, sinceMs: UInt64
+        _ step: Step, waiter: UInt64, key: PeerKey, want: Want, sinceMs: UInt64
     ) {
         self.step = step
         self.waiter = waiter
         self.key = key
-        self.wantsSortedSet = wantsSortedSet
+        self.want = want
         self.sinceMs = sinceMs
     }
 
@@ -55,17 +64,42 @@ public struct WaitMessage: Sendable, Equatable {
         bytes.appendVarint(waiter)
         bytes.append(step.rawValue)
         key.encode(into: &bytes)
-        bytes.append(wantsSortedSet ? 1 : 0)
+        want.encode(into: &bytes)
         bytes.appendVarint(sinceMs)
     }
 
     init(waiter: UInt64, from reader: inout ByteReader) throws(DecodingError) {
         guard let step = Step(rawValue: try reader.readByte()) else { throw .invalid("wait step") }
         let key = try PeerKey(from: &reader)
-        let type = try reader.readByte()
-        guard type <= 1 else { throw .invalid("type of a wait") }
         self.init(
-            step, waiter: waiter, key: key, wantsSortedSet: type == 1,
+            step, waiter: waiter, key: key, want: try Want(from: &reader),
             sinceMs: try reader.readVarint())
+    }
+}
+
+// A kind, then its fields. On the wire. Never reorder or reuse.
+extension WaitMessage.Want {
+    fileprivate func encode(into bytes: inout [UInt8]) {
+        switch self {
+        case .list: bytes.append(0)
+        case .sortedSet: bytes.append(1)
+        case .entry(let ms, let sequence):
+            bytes.append(2)
+            bytes.appendVarint(ms)
+            bytes.appendVarint(sequence)
+        case .group(let name):
+            bytes.append(3)
+            bytes.appendSized(name)
+        }
+    }
+
+    fileprivate init(from reader: inout ByteReader) throws(DecodingError) {
+        switch try reader.readByte() {
+        case 0: self = .list
+        case 1: self = .sortedSet
+        case 2: self = .entry(afterMs: try reader.readVarint(), sequence: try reader.readVarint())
+        case 3: self = .group(try reader.readSized())
+        default: throw .invalid("type of a wait")
+        }
     }
 }

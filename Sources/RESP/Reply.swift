@@ -26,6 +26,8 @@ public enum Reply: Sendable, Equatable {
     case verbatim([UInt8])
     /// Like `map`, but in RESP3 an array of two-element arrays: members with their scores.
     case pairs([Reply])
+    /// Like `map`, but in RESP2 an array of two-element arrays: streams with their entries.
+    case keyed([Reply])
     /// A double that is already formatted.
     case decimal(String)
 

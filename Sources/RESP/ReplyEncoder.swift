@@ -24,6 +24,7 @@ public enum RESPVersion: UInt8, Sendable, Equatable {
 ///     big number  $size text       (text
 ///     verbatim    $size bytes      =size txt:bytes
 ///     pairs       *2count items    *count, each *2 items
+///     keyed       *count, each *2  %count items
 ///     decimal     $size text       ,text
 ///
 /// Every line ends with CR LF, and so do the bytes of a bulk string.
@@ -34,8 +35,8 @@ public struct ReplyEncoder: Sendable {
     public init(version: RESPVersion = .two) { self.version = version }
 
     /// For a reply that another node passes on to a client of either version: RESP3, except where
-    /// that would lose information. A null array is `*-1`, pairs are `&count items`, and a decimal
-    /// is `.text`. `ReplyParser.betweenNodes` reads it.
+    /// that would lose information. A null array is `*-1`, pairs are `&count items`, keyed items
+    /// are `^count items`, and a decimal is `.text`. `ReplyParser.betweenNodes` reads it.
     public static var betweenNodes: ReplyEncoder {
         var encoder = ReplyEncoder(version: .three)
         encoder.isBetweenNodes = true
@@ -51,7 +52,7 @@ public struct ReplyEncoder: Sendable {
         case .bulk(let content): Self.appendBulk(content, into: &bytes)
         case .array(let items): encode("*", items, perEntry: 1, into: &bytes)
         case .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber, .verbatim,
-            .pairs, .decimal:
+            .pairs, .keyed, .decimal:
             encodeRare(reply, into: &bytes)
         }
     }
@@ -82,6 +83,9 @@ public struct ReplyEncoder: Sendable {
             bytes.append(contentsOf: text)
             Self.appendASCII("\r\n", into: &bytes)
         case .pairs(let items): encode(pairs: items, into: &bytes)
+        case .keyed(let items):
+            guard isThree else { return encode(nesting: items, into: &bytes) }
+            encode(isBetweenNodes ? "^" : "%", items, perEntry: 2, into: &bytes)
         case .decimal(let text): appendScalar(isBetweenNodes ? "." : ",", text, into: &bytes)
         case .simple, .error, .integer, .bulk, .array:
             invariant(false, "a common reply is encoded above")
@@ -98,6 +102,11 @@ public struct ReplyEncoder: Sendable {
     private func encode(pairs items: [Reply], into bytes: inout [UInt8]) {
         guard version == .three else { return encode("*", items, perEntry: 1, into: &bytes) }
         guard !isBetweenNodes else { return encode("&", items, perEntry: 2, into: &bytes) }
+        encode(nesting: items, into: &bytes)
+    }
+
+    /// An array of two-element arrays.
+    private func encode(nesting items: [Reply], into bytes: inout [UInt8]) {
         Self.appendNumber("*", Int64(items.count / 2), into: &bytes)
         for (index, item) in items.enumerated() {
             if index.isMultiple(of: 2) { Self.appendASCII("*2\r\n", into: &bytes) }

@@ -27,7 +27,7 @@ public struct ReplyParser: Sendable {
         case failed(String)
     }
 
-    private enum Aggregate { case array, map, set, push, attribute, pairs }
+    private enum Aggregate { case array, map, set, push, attribute, pairs, keyed }
 
     /// An array whose items are still coming.
     private struct Open {
@@ -132,6 +132,7 @@ public struct ReplyParser: Sendable {
         case .set: .set(open.items)
         case .push: .push(open.items)
         case .pairs: .pairs(open.items)
+        case .keyed: .keyed(open.items)
         case .attribute: nil
         }
     }
@@ -163,6 +164,7 @@ public struct ReplyParser: Sendable {
         case UInt8(ascii: ">"): return openAggregate(.push, line)
         case UInt8(ascii: "|"): return openAggregate(.attribute, line)
         case UInt8(ascii: "&") where isBetweenNodes: return openAggregate(.pairs, line)
+        case UInt8(ascii: "^") where isBetweenNodes: return openAggregate(.keyed, line)
         case UInt8(ascii: ".") where isBetweenNodes: return .value(.decimal(text(line)))
         default: return readScalar(mark, line)
         }
@@ -224,7 +226,7 @@ public struct ReplyParser: Sendable {
     private mutating func openAggregate(_ aggregate: Aggregate, _ line: Range<Int>) -> Step {
         guard let count = Int64(decimal: buffer, in: line) else { return .failed("invalid count") }
         if count == -1, aggregate == .array { return .value(.nullArray) }
-        let isPairs = aggregate == .map || aggregate == .attribute || aggregate == .pairs
+        let isPairs = [.map, .attribute, .pairs, .keyed].contains(aggregate)
         let countMax = isPairs ? limits.itemCountMax / 2 : limits.itemCountMax
         guard 0 <= count, count <= countMax else { return .failed("invalid count") }
         guard open.count < limits.depthMax else { return .failed("replies nested too deeply") }

@@ -57,6 +57,8 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "set-max-listpack-entries") { _ in "128" },
         RedisSetting(name: "set-max-listpack-value") { _ in "64" },
         RedisSetting(name: "stop-writes-on-bgsave-error") { _ in "yes" },
+        RedisSetting(name: "stream-node-max-bytes") { _ in "4096" },
+        RedisSetting(name: "stream-node-max-entries") { _ in "100" },
         RedisSetting(name: "unixsocket") { $0.listeners.compactMap(\.path).first ?? "" },
         RedisSetting(name: "zset-max-listpack-entries") { _ in "128" },
         RedisSetting(name: "zset-max-listpack-value") { _ in "64" },
@@ -66,7 +68,7 @@ struct RedisSetting: Sendable {
 
     /// Whether it tunes how Redis encodes a data type in memory, which has no counterpart here.
     private var isEncoding: Bool {
-        ["hash-", "hll-", "list-", "set-", "zset-"].contains { name.hasPrefix($0) }
+        ["hash-", "hll-", "list-", "set-", "stream-", "zset-"].contains { name.hasPrefix($0) }
     }
 
     /// Whether `CONFIG SET` accepts `text`, which changes nothing: the current value in whatever

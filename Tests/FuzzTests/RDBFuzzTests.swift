@@ -22,6 +22,10 @@ import Testing
         case .hash(let fields): isValid(names: fields.map(\.name), values: fields.map(\.value))
         case .sortedSet(let members):
             isValid(names: members.map(\.member)) && !members.contains { $0.score.isNaN }
+        case .stream(let stream):
+            stream.entries.map(\.id) == stream.entries.map(\.id).sorted()
+                && stream.entries.allSatisfy { $0.fields.count.isMultiple(of: 2) }
+                && stream.entries.flatMap(\.fields).joined().count <= Self.sizeMax
         }
     }
 

@@ -28,12 +28,34 @@ struct CollectionModel {
             var elements: [[UInt8]] = if case .list(let elements) = value { elements } else { [] }
             defer { value = elements.isEmpty ? nil : .list(elements) }
             return .list((0..<min(count, 3)).map { _ in edit(elements: &elements) })
+        case .stream:
+            var stream = if case .stream(let stream) = value { stream } else { StreamValue() }
+            defer { value = .stream(stream) }
+            return .stream(edit(&stream, count: count))
         case .hyperLogLog:
             // Not a sketch, since the union of two is slow in debug builds.
             let bytes = name()
             value = .string(bytes)
             return .hyperLogLog(bytes)
         }
+    }
+
+    /// Sometimes trims, and then adds entries.
+    private mutating func edit(_ stream: inout StreamValue, count: Int) -> StreamEdits {
+        var edits = StreamEdits()
+        if random.oneIn(3), let last = stream.entries.randomElement(using: &random)?.id {
+            stream.entries.removeAll { $0.id <= last }
+            edits.removeEntries(through: last)
+        }
+        for _ in 0..<count {
+            stream.metadata.lastID.ms += UInt64(number(1..<200))
+            stream.metadata.entriesAdded += 1
+            let entry = StreamEntry(id: stream.metadata.lastID, fields: [name(), name()])
+            stream.entries.append(entry)
+            edits.add(entry)
+        }
+        edits.set(stream.metadata)
+        return edits
     }
 
     private mutating func name() -> [UInt8] { [UInt8(97 + number(0..<5))] }

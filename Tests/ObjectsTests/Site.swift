@@ -28,6 +28,7 @@ struct Site {
         case .set(let members): words = members.map(text).sorted()
         case .sortedSet(let members): words = members.map { "\(text($0.member))=\($0.score)" }
         case .list(let elements): words = elements.map(text)
+        case .stream(let stream): words = stream.entries.map { text($0.fields[1]) }
         }
         return words.joined(separator: " ")
     }

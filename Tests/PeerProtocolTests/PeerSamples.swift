@@ -59,7 +59,11 @@ enum PeerSamples {
                     leaseMs: 5000, mayWrite: true), isExclusive: false), fingerprint: 1,
             patienceMs: 1000),
         .unlock(27, key),
-        .wait(WaitMessage(.renew, waiter: .max, key: key, wantsSortedSet: true, sinceMs: 28)),
+        .wait(WaitMessage(.renew, waiter: .max, key: key, want: .sortedSet, sinceMs: 28)),
+        .wait(WaitMessage(.join, waiter: 1, key: key, want: .group([103]), sinceMs: 28)),
+        .wait(
+            WaitMessage(
+                .turn, waiter: 1, key: key, want: .entry(afterMs: 5, sequence: .max), sinceMs: 28)),
         .epochTold(id: 20, epoch: 300),
         .hintsKept(id: 18, hints: [KeptHint(target: NodeNumber(rawValue: 2), record: [9])]),
         .handedOver(

@@ -101,7 +101,9 @@ enum RDBSamples {
     ])
     private static let expiringListpack = listpack(count: 6, "816102 816202 0501 816302 8001 0001")
 
-    static let values: [(body: [UInt8], value: Value)] = [
+    static let values = others + streams
+
+    private static let others: [(body: [UInt8], value: Value)] = [
         (hex("00 c0 ff"), .string(text("-1"))),
         (hex("00 c1 0080"), .string(text("-32768"))),
         (hex("00 c2 70110100"), .string(text("70000"))),
@@ -148,22 +150,41 @@ enum RDBSamples {
         (hex("19 0500000000000000") + expiringListpack, expiring),
     ]
 
-    private static let id = String(repeating: "00", count: 16)
     private static let time = String(repeating: "00", count: 8)
-    /// One node, then the length and the last ID.
-    private static let stream = "01 10\(id) 0100 01 0507"
+    private static let entryID = "0000000000000005 0000000000000007"
+    /// One node with the entry 5-7 and a deleted one, then the length and the last ID.
+    private static let stream = """
+        01 10 \(entryID) 28 28000000 0f00 0101 0101 0101 816602 0001 \
+        0201 0001 0001 817602 0401 0301 0001 0101 817702 0401 ff 01 0507
+        """
     /// One pending entry, and the start of one consumer.
-    private static let pending = "01 \(id) \(time) 01 01 0163 \(time)"
-    private static let stream3 =
-        "\(stream) 0507 0000 01 01 0167 0507 01 \(pending) \(time) 01 \(id)"
+    private static let pending = "01 \(entryID) \(time) 01 01 0163 \(time)"
+    /// The counters, and a group up to its consumer's first time.
+    private static let stream2 = "\(stream) 0507 0000 01 01 0167 0507 01 \(pending)"
+    private static let stream3 = "\(stream2) \(time) 01 \(entryID)"
     private static let producers = "4064 4064 01 0170 01 0169 0507 01 00"
 
+    /// - Parameter isReleased: whether the pending entry has no consumer.
+    private static func streamValue(isReleased: Bool = false) -> Value {
+        let id = StreamID(ms: 5, sequence: 7)
+        let names = (isReleased ? [[]] : []) + [text("c")]
+        let group = StreamValue.Group(
+            StreamGroup(name: text("g"), lastDeliveredID: id, entriesRead: 1),
+            consumers: names.map { StreamConsumer(name: $0, seenMs: 0) },
+            pending: [PendingEntry(id: id, consumer: names[0], deliveredMs: 0, deliveryCount: 1)])
+        let entry = StreamEntry(id: id, fields: [text("f"), text("v")])
+        return .stream(StreamValue(entries: [entry], groups: [group]))
+    }
+
+    private static let streams: [(body: [UInt8], value: Value)] = [
+        (hex("0f \(stream) 01 0167 0507 \(pending) 01 \(entryID)"), streamValue()),
+        (hex("13 \(stream2) 01 \(entryID)"), streamValue()),
+        (hex("15 \(stream3)"), streamValue()),
+        (hex("1a \(stream3) \(producers)"), streamValue()),
+        (hex("1b \(stream2) \(time) 00 01 \(entryID) \(producers)"), streamValue(isReleased: true)),
+    ]
+
     static let unsupported: [(body: [UInt8], type: String)] = [
-        (hex("0f \(stream) 01 0167 0507 \(pending) 01 \(id)"), "stream"),
-        (hex("13 \(stream) 0507 0000 01 01 0167 0507 01 \(pending) 01 \(id)"), "stream"),
-        (hex("15 \(stream3)"), "stream"),
-        (hex("1a \(stream3) \(producers)"), "stream"),
-        (hex("1b \(stream3) 01 \(id) \(producers)"), "stream"),
         (hex("1c 02 01 01 00 03 0178 01 01 \(time)"), "array"),
         (
             hex("07 81bde72da2bb1eb400 0101 0202 03 00000000 04 \(time) 05 0165 00"),

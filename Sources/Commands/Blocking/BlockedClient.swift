@@ -6,7 +6,8 @@ public import MartletRESP
 ///
 /// The command first joins the line of each key and only then tries them, so it misses no push.
 /// After that it tries a key when that key's home gives it a turn. It never ends during an attempt,
-/// whose element would be lost.
+/// whose element would be lost. A stream reader counts as joined from the start: see
+/// `BlockingWait.isForStreams`.
 public struct BlockedClient: Sendable {
     public enum Action: Sendable, Equatable {
         /// Try these keys in order, and report the reply to `finishAttempt`.

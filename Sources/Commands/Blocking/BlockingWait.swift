@@ -1,13 +1,37 @@
+public import MartletObjects
+
 /// What a blocking command waits for.
 public struct BlockingWait: Sendable {
+    /// What a key must hold for the command to go on.
+    public enum Want: Sendable, Equatable {
+        case list
+        case sortedSet
+        /// A stream entry with a greater ID. Nil stands for `$` until the first attempt.
+        case entry(after: StreamID?)
+        /// A stream entry that this consumer group has not been delivered.
+        case group([UInt8])
+    }
+
     /// Each key is registered at its home and renewed there.
     private static let keysMax = 1024
 
     /// Without repetitions, in the order in which they are tried.
     public let keys: [[UInt8]]
-    public let wantsSortedSet: Bool
+    /// One for each key.
+    public let wants: [Want]
     /// Nil for no limit.
     public let timeoutMs: UInt64?
+
+    /// Whether the first attempt precedes the registration, and the plan is kept as that attempt
+    /// leaves it. A home can tell from a stream reader's `Want` whether it has missed an entry.
+    public var isForStreams: Bool { wants.first != .list && wants.first != .sortedSet }
+
+    /// - Parameter timeoutMs: 0 for no limit.
+    init(keys: [[UInt8]], wants: [Want], timeoutMs: UInt64) {
+        self.keys = keys
+        self.wants = wants
+        self.timeoutMs = timeoutMs == 0 ? nil : timeoutMs
+    }
 
     /// - Parameter timeout: in seconds; 0 for no limit.
     init(keys: [[UInt8]], wantsSortedSet: Bool, timeout: [UInt8]) throws(CommandFailure) {
@@ -18,13 +42,17 @@ public struct BlockingWait: Sendable {
         guard let ms = Int64(exactly: (seconds * 1000).rounded(.up)) else {
             throw CommandFailure("ERR timeout is out of range")
         }
-        guard keys.count <= Self.keysMax else {
-            throw CommandFailure("ERR a blocking command takes at most \(Self.keysMax) keys")
-        }
+        try Self.check(keyCount: keys.count)
         var seen: Set<[UInt8]> = []
-        self.keys = keys.filter { seen.insert($0).inserted }
-        self.wantsSortedSet = wantsSortedSet
-        timeoutMs = ms == 0 ? nil : UInt64(ms)
+        let keys = keys.filter { seen.insert($0).inserted }
+        let wants = keys.map { _ -> Want in wantsSortedSet ? .sortedSet : .list }
+        self.init(keys: keys, wants: wants, timeoutMs: UInt64(ms))
+    }
+
+    static func check(keyCount: Int) throws(CommandFailure) {
+        guard keyCount <= keysMax else {
+            throw CommandFailure("ERR a blocking command takes at most \(keysMax) keys")
+        }
     }
 }
 

@@ -96,6 +96,7 @@ enum ObjectCommands {
                 }
             return isCompact ? "listpack" : "skiplist"
         case .list: return "quicklist"
+        case .stream: return "stream"
         }
     }
 

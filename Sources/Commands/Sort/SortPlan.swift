@@ -62,7 +62,7 @@ struct SortPlan: MultiKeyCommand {
             elements = members
             isReversed = false
             options.adaptToSet()
-        case .string, .hash: throw .wrongType
+        case .string, .hash, .stream: throw .wrongType
         }
         guard options.sorts else {
             if isReversed { elements.reverse() }

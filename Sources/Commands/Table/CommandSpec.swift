@@ -51,7 +51,7 @@ public struct CommandSpec: Sendable {
         self.isInternal = isInternal
         self.needsCollections =
             needsCollections
-            || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo].contains(group)
+            || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo, .stream].contains(group)
         self.implementation = implementation
     }
 

@@ -53,7 +53,8 @@ extension CommandTable {
             ]
             : [
                 .bulk("lastkey"), .integer(Int64(keys.last)),
-                .bulk("keystep"), .integer(Int64(keys.step)), .bulk("limit"), .integer(0),
+                .bulk("keystep"), .integer(Int64(keys.step)),
+                .bulk("limit"), .integer(keys.isHalved ? 2 : 0),
             ]
         func step(_ type: String, _ spec: [Reply]) -> Reply {
             .map([.bulk("type"), .bulk(type), .bulk("spec"), .map(spec)])

@@ -18,6 +18,7 @@ public enum CommandTable {
         BlockingCommands.onLists,
         HyperLogLogCommands.all,
         GeoCommands.all,
+        StreamCommands.all,
         ClusterSpecs.all,
         TransactionSpecs.all,
         ToolSpecs.all,

@@ -27,6 +27,8 @@ public struct KeySpec: Sendable {
     /// Whether the argument before the first key is the number of keys, as in `ZUNION`.
     private(set) var isCounted = false
     private(set) var search: Search?
+    /// Whether the keys are the first half of the remaining arguments, as in `XREAD`.
+    private(set) var isHalved = false
     let access: KeyAccess
     let conditional: ConditionalAccess?
     /// Redis' remark in `COMMAND INFO`.
@@ -60,6 +62,16 @@ public struct KeySpec: Sendable {
         search = Search(keyword: keyword, find: find)
     }
 
+    /// The first half of the arguments from where `find` points.
+    init(
+        halfAfter keyword: String, from first: Int, _ access: KeyAccess,
+        find: @escaping @Sendable (any RequestArguments, _ start: Int) -> Int?
+    ) {
+        self.init(from: first, last: -1, step: 1, access)
+        search = Search(keyword: keyword, find: find)
+        isHalved = true
+    }
+
     /// Whether the keys are at the same indices in every request.
     var isFixed: Bool { !isCounted && search == nil }
 
@@ -71,6 +83,7 @@ public struct KeySpec: Sendable {
         if isCounted, from < count {
             end = from + Int(max(0, min(arguments.integer(from - 1) ?? 0, Int64(count - from))))
         }
+        if isHalved { end = from + (count - from) / 2 }
         return stride(from: from, to: end, by: step)
     }
 

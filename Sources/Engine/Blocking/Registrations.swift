@@ -1,5 +1,7 @@
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 
@@ -36,11 +38,11 @@ struct Registrations: Sendable {
     ) {
         let name = Name(waiter: request.waiter, key: request.key)
         switch request.step {
-        case .join(let wantsSortedSet):
+        case .join(let want):
             invariant(entries[name] == nil, "a client waits for a key twice")
             lastSequence += 1
             let message = WaitMessage(
-                .join, waiter: name.waiter, key: PeerKey(name.key), wantsSortedSet: wantsSortedSet,
+                .join, waiter: name.waiter, key: PeerKey(name.key), want: WaitMessage.Want(want),
                 sinceMs: context.now.wallMs)
             var entry = Entry(
                 name: name, message: message, sequence: lastSequence,
@@ -142,6 +144,17 @@ struct Registrations: Sendable {
     private func send(_ step: WaitMessage.Step, _ entry: Entry, _ mail: inout FIFO<WaitEnvelope>) {
         if let home = entry.home {
             mail.append(WaitEnvelope(message: entry.message.with(step), node: home))
+        }
+    }
+}
+
+extension WaitMessage.Want {
+    fileprivate init(_ want: BlockingWait.Want) {
+        switch want {
+        case .list: self = .list
+        case .sortedSet: self = .sortedSet
+        case .entry(let id): self = .entry(afterMs: id?.ms ?? 0, sequence: id?.sequence ?? 0)
+        case .group(let name): self = .group(name)
         }
     }
 }

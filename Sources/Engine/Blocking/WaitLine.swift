@@ -30,6 +30,8 @@ struct WaitLine: Sendable {
     private(set) var waiters: [Waiter] = []
     /// Looked up and never iterated.
     private var orders: [WaiterID: UInt64] = [:]
+    /// The number of waiters that read a stream.
+    private(set) var streamReaderCount = 0
 
     func contains(_ id: WaiterID) -> Bool { orders[id] != nil }
 
@@ -45,6 +47,8 @@ struct WaitLine: Sendable {
             return insert(waiter, order: waiter.message.sinceMs)
         }
         let order = waiters[index].order
+        count(waiters[index], -1)
+        count(waiter, 1)
         waiters[index] = waiter
         waiters[index].order = order
     }
@@ -52,11 +56,14 @@ struct WaitLine: Sendable {
     mutating func remove(_ id: WaiterID) {
         guard let index = index(of: id) else { return }
         orders[id] = nil
-        waiters.remove(at: index)
+        count(waiters.remove(at: index), -1)
     }
 
     mutating func removeAll(where isRemoved: (Waiter) -> Bool) {
-        for waiter in waiters where isRemoved(waiter) { orders[waiter.id] = nil }
+        for waiter in waiters where isRemoved(waiter) {
+            orders[waiter.id] = nil
+            count(waiter, -1)
+        }
         waiters.removeAll(where: isRemoved)
     }
 
@@ -65,6 +72,11 @@ struct WaitLine: Sendable {
         waiter.order = order
         orders[waiter.id] = order
         waiters.insert(waiter, at: firstIndex { $0 > order })
+        count(waiter, 1)
+    }
+
+    private mutating func count(_ waiter: Waiter, _ change: Int) {
+        if waiter.message.want.isForStream { streamReaderCount += change }
     }
 
     private func index(of id: WaiterID) -> Int? {

@@ -1,6 +1,5 @@
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 
@@ -28,23 +27,6 @@ struct WaitLines: Sendable {
         var scheduledNs = UInt64.max
     }
 
-    /// What this replica knows of a key.
-    private enum Contents: Equatable {
-        /// It is not cached.
-        case unknown
-        case absent
-        case elements(count: Int, isSortedSet: Bool)
-        case otherType
-
-        func count(for waiter: WaitLine.Waiter) -> Int? {
-            switch self {
-            case .absent: 0
-            case .elements(let count, waiter.message.wantsSortedSet): count
-            case .unknown, .elements, .otherType: nil
-            }
-        }
-    }
-
     /// Looked up and never iterated. No line is empty.
     private var states: [ObjectKey: State] = [:]
     private var timetable = Timetable<ObjectKey>()
@@ -61,10 +43,12 @@ struct WaitLines: Sendable {
         var state = states.removeValue(forKey: key) ?? makeState(key, &store, now)
         switch message.step {
         case .join:
-            // It may try at once unless older waiters need all that there is.
+            // A pop may try at once unless older waiters need all that there is. A stream reader
+            // has just tried, and does so again only if this replica cannot tell what it missed.
             let ahead = state.line.waiters.count
-            let count = Self.contents(of: key, &store, context).count(for: waiter)
-            let mayTry = ahead == 0 || count ?? .max > ahead
+            let count = WaitedContents(of: key, &store, context).count(for: message.want)
+            let mayTry =
+                message.want.isForStream ? count == nil : ahead == 0 || count ?? .max > ahead
             state.line.append(waiter, nowMs: now.wallMs)
             mail.append(waiter.envelope(mayTry ? .admitted : .queued))
             guard count ?? 0 > 0 else { break }
@@ -79,8 +63,8 @@ struct WaitLines: Sendable {
             guard message.step == .pass, endTurn(of: waiter, &state, now), state.turns.isEmpty
             else { break }
             // The pop may have read other replicas before the write reached them.
-            let contents = Self.contents(of: key, &store, context)
-            if contents == .unknown || contents.count(for: waiter) ?? 0 > 0 {
+            let contents = WaitedContents(of: key, &store, context)
+            if contents.isUnknown || contents.count(for: message.want) ?? 0 > 0 {
                 state.dueNs = WaitTiming.end(of: state.retryNs, now)
                 state.retryNs = min(2 * state.retryNs, WaitTiming.pollNs)
             }
@@ -147,10 +131,10 @@ struct WaitLines: Sendable {
         let isDue = state.dueNs <= context.now.monotonicNs
         if state.turns.isEmpty, state.hasChanged || isDue {
             state.hasChanged = false
-            let contents = Self.contents(of: state.key, &store, context)
+            let contents = WaitedContents(of: state.key, &store, context)
             let countMax = context.isOrdered(state.key) ? Self.batchMax : 1
             var next = Self.served(in: state.line, by: contents, countMax: countMax)
-            if next.isEmpty, isDue || contents == .unknown { next = [oldest] }
+            if next.isEmpty, isDue || contents.isUnknown { next = [oldest] }
             if !next.isEmpty { state.dueNs = WaitTiming.end(of: WaitTiming.turnNs, context.now) }
             state.turns = next.map(\.id)
             mail.append(contentsOf: next.map { $0.envelope(.turn) })
@@ -162,33 +146,45 @@ struct WaitLines: Sendable {
         states[state.key] = state
     }
 
-    /// The waiters that get the next turns if the key has elements.
-    private static func served(in line: WaitLine, by contents: Contents, countMax: Int) -> [WaitLine
-        .Waiter]
+    /// The waiters that get the next turns: for each want that the key satisfies, the oldest.
+    private static func served(in line: WaitLine, by contents: WaitedContents, countMax: Int)
+        -> [WaitLine.Waiter]
     {
-        guard case .elements(let count, let isSortedSet) = contents else { return [] }
-        if injected(.wakesNewestWaiter) { return line.waiters.suffix(1) }
         var served: [WaitLine.Waiter] = []
-        for waiter in line.waiters where waiter.message.wantsSortedSet == isSortedSet {
-            served.append(waiter)
-            if served.count == min(count, countMax) { break }
+        for (want, waiters) in candidates(in: line, contents) {
+            guard let count = contents.count(for: want), count > 0 else { continue }
+            if injected(.wakesNewestWaiter) { return line.waiters.suffix(1) }
+            let batch = waiters.prefix(count == .max ? count : min(count, countMax))
+            served += count == .max || batch.count > serialMax ? batch : batch.prefix(1)
         }
-        return served.count > serialMax ? served : Array(served.prefix(1))
+        return served
     }
 
-    private static func contents(
-        of key: ObjectKey, _ store: inout ReplicaStore, _ context: ShardContext
-    ) -> Contents {
-        guard context.routing.holds(key), let handle = store.peek(key) else { return .unknown }
-        let nowMs = context.now.wallMs
-        return store.withObject(handle) { object in
-            switch object.view(nowMs: nowMs)?.contents {
-            case nil: .absent
-            case .list(let list): .elements(count: list.count, isSortedSet: false)
-            case .sortedSet(let set): .elements(count: set.count, isSortedSet: true)
-            case .string, .hash, .set: .otherType
+    /// The waiters by their wants, oldest first. A long line of pops is not read to its end.
+    private static func candidates(in line: WaitLine, _ contents: WaitedContents)
+        -> [(want: WaitMessage.Want, waiters: [WaitLine.Waiter])]
+    {
+        var groups: [(want: WaitMessage.Want, waiters: [WaitLine.Waiter])] = []
+        for want in [WaitMessage.Want.list, .sortedSet] where contents.count(for: want) ?? 0 > 0 {
+            var waiters: [WaitLine.Waiter] = []
+            for waiter in line.waiters where waiter.message.want == want {
+                waiters.append(waiter)
+                if waiters.count == min(batchMax, contents.count(for: want) ?? 0) { break }
             }
+            groups.append((want, waiters))
         }
+        guard line.streamReaderCount > 0 else { return groups }
+        // Looked up and never iterated.
+        var places: [WaitMessage.Want: Int] = [:]
+        for waiter in line.waiters where waiter.message.want.isForStream {
+            let place = places[waiter.message.want] ?? groups.count
+            if place == groups.count {
+                places[waiter.message.want] = place
+                groups.append((waiter.message.want, []))
+            }
+            groups[place].waiters.append(waiter)
+        }
+        return groups
     }
 }
 

@@ -13,7 +13,7 @@ extension MartletRESP.Reply {
             }
             return value
         case .simple, .error, .integer, .array, .map, .set, .push, .double, .boolean, .bigNumber,
-            .verbatim, .pairs, .decimal:
+            .verbatim, .pairs, .keyed, .decimal:
             throw unexpected("no value")
         }
     }

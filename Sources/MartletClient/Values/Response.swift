@@ -25,7 +25,7 @@ public enum Response: Sendable, Hashable {
             self = .bytes(Array(text.utf8))
         case .array(let items), .set(let items), .push(let items), .pairs(let items):
             self = .array(items.map(Response.init))
-        case .map(let items): self = .map(items.map(Response.init))
+        case .map(let items), .keyed(let items): self = .map(items.map(Response.init))
         case .error(let text): self = .error(ClientError(node: text, isRead: false))
         }
     }

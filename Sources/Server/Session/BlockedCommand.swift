@@ -16,7 +16,7 @@ final class BlockedCommand {
     /// Holds the current attempt.
     let progress: PendingReplies.PlanProgress
     private unowned let session: ClientSession
-    private let plan: MultiKeyPlan
+    private var plan: MultiKeyPlan
     private let sequence: UInt32
     private let waiter: UInt64
     private let keys: [ObjectKey]
@@ -51,9 +51,14 @@ final class BlockedCommand {
             // The loop's clock is rounded down.
             timer?.set(afterMs: ms + 1)
         }
-        for key in keys where !isOver {
+        guard wait.isForStreams else { return join(wait.wants) }
+        for key in keys.indices { carryOut(client.noteJoined(key, mayTry: true)) }
+    }
+
+    private func join(_ wants: [BlockingWait.Want]) {
+        for (key, want) in zip(keys, wants) where !isOver {
             joinedCount += 1
-            send(.join(wantsSortedSet: wait.wantsSortedSet), key)
+            send(.join(want), key)
         }
     }
 
@@ -61,13 +66,21 @@ final class BlockedCommand {
         // It is for an earlier command of the session, or for an earlier session.
         guard notice.waiter == waiter, let key = keys.firstIndex(of: notice.key) else { return }
         switch notice.kind {
+        case .joined(let mayTry) where wait.isForStreams:
+            if mayTry, !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }
         case .joined(let mayTry): carryOut(client.noteJoined(key, mayTry: mayTry))
         // During `CLIENT PAUSE` the turn runs out, and goes to other nodes' clients.
         case .turn: if !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }
         }
     }
 
-    func finishAttempt(_ reply: Reply) { carryOut(client.finishAttempt(reply)) }
+    func finishAttempt(_ reply: Reply) {
+        let joinsNow = wait.isForStreams && !hasWaited
+        // The first attempt has resolved each `$`.
+        if joinsNow { plan = progress.plan }
+        carryOut(client.finishAttempt(reply))
+        if joinsNow, !isOver, let wants = plan.wait?.wants { join(wants) }
+    }
 
     /// Ends the wait with `reply`, unless an attempt in flight finds an element.
     func stop(with reply: Reply) { carryOut(client.stop(with: reply)) }

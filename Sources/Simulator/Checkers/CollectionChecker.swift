@@ -39,6 +39,7 @@ final class CollectionChecker: Checker {
             case .sortedSet: .sortedSetsMerge
             case .list: .listsMerge
             case .hyperLogLog: .hyperLogLogsMerge
+            case .stream: fatalError("streams are not drawn")
             }
     }
 
@@ -213,7 +214,7 @@ final class CollectionChecker: Checker {
 
     private static func elements(of value: Value?) -> [[UInt8]] {
         switch value {
-        case nil, .string: []
+        case nil, .string, .stream: []
         case .hash(let fields): fields.map(\.name)
         case .set(let members), .list(let members): members
         case .sortedSet(let members): members.map(\.member)

@@ -40,6 +40,8 @@ extension CollectionKey {
 struct CollectionClients {
     /// The field or member that is only incremented.
     static let counter = "sum"
+    /// Another type here would change what every recorded seed draws.
+    static let types: [CollectionType] = [.hash, .set, .sortedSet, .list, .hyperLogLog]
     private static let seedOneIn: UInt64 = 5
     /// Chosen so that the regression seeds of faults with strings have no collections.
     private static let salt: UInt64 = 1_022_371 << 32
@@ -66,7 +68,7 @@ struct CollectionClients {
         self.cluster = cluster
         var random = SeededRandom(seed: cluster.options.seed &* 17)
         // Few keys, so that writes meet.
-        let types = CollectionType.allCases.shuffled(using: &random).prefix(2)
+        let types = Self.types.shuffled(using: &random).prefix(2)
         keys =
             types.flatMap { type in [.lasting, .deleted].map { CollectionKey(type: type, use: $0) }
             }
@@ -126,6 +128,7 @@ struct CollectionClients {
         case .sortedSet: "ZRANGE \(key) 0 -1"
         case .list: "LRANGE \(key) 0 -1"
         case .hyperLogLog: "STRLEN \(key)"
+        case .stream: fatalError("streams are not drawn")
         }
     }
 
@@ -136,6 +139,7 @@ struct CollectionClients {
         case .sortedSet: "ZADD \(key) \(serial) \(element)"
         case .list: "\(random.oneIn(3) ? "LPUSH" : "RPUSH") \(key) \(element)"
         case .hyperLogLog: "PFADD \(key) \(element)"
+        case .stream: fatalError("streams are not drawn")
         }
     }
 
@@ -147,6 +151,7 @@ struct CollectionClients {
         case .set: "SREM \(key) \(element)"
         case .sortedSet: "ZREM \(key) \(element)"
         case .list, .hyperLogLog: random.oneIn(2) ? "LPOP \(key)" : "LREM \(key) 0 \(element)"
+        case .stream: fatalError("streams are not drawn")
         }
     }
 }

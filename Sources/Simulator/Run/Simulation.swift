@@ -89,7 +89,7 @@ final class Simulation {
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(),
         ]
-        checkers = general + CollectionType.allCases.map { CollectionChecker($0) }
+        checkers = general + CollectionClients.types.map { CollectionChecker($0) }
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),

@@ -157,7 +157,7 @@ final class WaitDrill {
         let node = anyNode()
         let consumer = Consumer(node: node, process: cluster[node].process, keys: keys)
         consumers.append(consumer)
-        for key in keys { tell(.join(wantsSortedSet: false), key, of: consumer) }
+        for key in keys { tell(.join(.list), key, of: consumer) }
         return consumer
     }
 

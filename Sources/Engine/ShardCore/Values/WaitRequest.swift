@@ -1,9 +1,10 @@
+public import MartletCommands
 public import MartletRecords
 
 /// What a blocked client's session tells the shard of one of its keys.
 public struct WaitRequest: Sendable {
     public enum Step: Sendable {
-        case join(wantsSortedSet: Bool)
+        case join(BlockingWait.Want)
         /// The client has had its turn and found nothing.
         case pass
         case leave
