@@ -17,6 +17,7 @@ import Testing
 
     private static let dataGroups: [CommandGroup] = [
         .string, .bitmap, .generic, .martlet, .hash, .set, .sortedSet, .list, .hyperloglog, .geo,
+        .stream,
     ]
 
     @Test func `every command on data has a function`() async throws {
@@ -80,7 +81,7 @@ import Testing
     @Test func `nodes parse collection commands, and agree on their first key and on writes`()
         async throws
     {
-        for spec in CommandTable.all {
+        for spec in CommandTable.flat {
             for item in CollectionCase.all where item.name == spec.name {
                 let sent = try await item.run(CollectionCase.parse(item.reply)).sent
                 var parser = RequestParser()
@@ -103,7 +104,7 @@ import Testing
                 spec.categories.contains(.connection) || spec.group == .transactions
                 || spec.id == .monitor || spec.id.changesSubscriptions
                 || spec.flags.contains(.blocking)
-            let isHarmless = ["ping", "echo", "wait"].contains(spec.name)
+            let isHarmless = ["ping", "echo", "wait", "xread", "xreadgroup"].contains(spec.name)
             let recorder = Recorder([.ok])
             let client = Martlet(carrier: recorder)
             if isOfConnection, !isHarmless {

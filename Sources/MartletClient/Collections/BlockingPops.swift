@@ -80,8 +80,7 @@ extension Martlet {
         return try await block(words + [end, "COUNT", count], on: keys.first, wait)
     }
 
-    private func block(_ words: Arguments, on key: Key?, _ wait: Duration?) async throws -> Response
-    {
+    func block(_ words: Arguments, on key: Key?, _ wait: Duration?) async throws -> Response {
         guard let key, tokens == nil else {
             throw ClientError(
                 .misuse, "a blocking command needs a key and takes no token", .notDone)

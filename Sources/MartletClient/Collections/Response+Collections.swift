@@ -62,7 +62,7 @@ extension Response {
     }
 
     /// The entries of a map, of a flat array, or of an array of two-item arrays.
-    private func pairs<Pair>(_ decode: (Response, Response) throws -> Pair) throws -> [Pair] {
+    func pairs<Pair>(_ decode: (Response, Response) throws -> Pair) throws -> [Pair] {
         let flat: [Response]
         if case .map(let items) = self {
             flat = items

@@ -20,19 +20,32 @@ enum CommandShape {
         switch keyword {
         // The key follows an operation, a subcommand or the number of keys.
         case "bitop", "object", "pfdebug", "lmpop", "sintercard", "zdiff", "zinter", "zintercard",
-            "zmpop", "zunion":
+            "zmpop", "zunion", "xgroup", "xinfo":
             return words.count > 2 ? words[2] : nil
         case "blmpop", "bzmpop": return words.count > 3 ? words[3] : nil
+        case "xread", "xreadgroup": return streamRead(words).key
         case "memory": return words.count > 2 && Keyword(words[1]) == "usage" ? words[2] : nil
         default: return keyless.contains(keyword) ? nil : words[1]
         }
+    }
+
+    /// The first key of an `XREAD` or `XREADGROUP`, and whether it has the option `BLOCK`.
+    private static func streamRead(_ words: [[UInt8]]) -> (key: [UInt8]?, blocks: Bool) {
+        var (index, blocks) = (1, false)
+        while index + 1 < words.count {
+            let option = Keyword(words[index])
+            if option == "streams" { return (words[index + 1], blocks) }
+            blocks = blocks || option == "block"
+            index += option == "group" ? 3 : option == "block" || option == "count" ? 2 : 1
+        }
+        return (nil, blocks)
     }
 
     private static let multiKey: Set<Keyword> = [
         "bitop", "copy", "geosearchstore", "lcs", "lmove", "lmpop", "pfmerge", "rename", "renamenx",
         "rpoplpush", "sdiff", "sdiffstore", "sinter", "sintercard", "sinterstore", "smove", "sort",
         "sort_ro", "sunion", "sunionstore", "zdiff", "zdiffstore", "zinter", "zintercard",
-        "zinterstore", "zmpop", "zrangestore", "zunion", "zunionstore",
+        "zinterstore", "zmpop", "zrangestore", "zunion", "zunionstore", "xread", "xreadgroup",
     ]
 
     /// Whether the command may read or write other keys than its first.
@@ -55,6 +68,7 @@ enum CommandShape {
         "rpop", "rpoplpush", "sdiff", "sinter", "smembers", "sort", "sort_ro", "spop",
         "srandmember", "sscan", "zdiff", "zinter", "zmpop", "zpopmax", "zpopmin", "zrandmember",
         "zrange", "zrangebylex", "zrangebyscore", "zrevrange", "zrevrangebylex", "zscan",
+        "xautoclaim", "xclaim", "xinfo", "xrange", "xread", "xreadgroup", "xrevrange",
     ]
 
     /// How many stored values the reply can hold. A collection counts as one value.
@@ -89,7 +103,8 @@ enum CommandShape {
         guard let name = words.first, !name.isEmpty else {
             throw ClientError(.misuse, "there is no command", .notDone)
         }
-        guard !blocking.contains(Keyword(name)) else {
+        let isStreamRead = Keyword(name) == "xread" || Keyword(name) == "xreadgroup"
+        guard !blocking.contains(Keyword(name)), !(isStreamRead && streamRead(words).blocks) else {
             let shown = String(decoding: name, as: UTF8.self)
             throw ClientError(
                 .misuse, "\(shown) would block a connection that others use: call its function",

@@ -15,11 +15,14 @@ struct CollectionCase: Sendable, CustomTestStringConvertible {
     let result: String
     let call: Call
 
-    static let all = [hashes, sets, lists, sortedSets, others, blocking].flatMap { $0 }
+    static let all = [hashes, sets, lists, sortedSets, others, blocking, streams].flatMap { $0 }
 
     var testDescription: String { command }
     var arguments: [[UInt8]] { command.split(separator: " ").map { Array($0.utf8) } }
-    var name: String { command.prefix { $0 != " " }.lowercased() }
+    var name: String {
+        let words = command.lowercased().split(separator: " ")
+        return words.prefix(["xgroup", "xinfo"].contains(words[0]) ? 2 : 1).joined(separator: "|")
+    }
 
     /// Makes the call against a node that answers with `reply`.
     func run(_ reply: Reply) async throws -> (result: String, sent: Command) {
@@ -339,6 +342,77 @@ extension CollectionCase {
         },
         write("BZMPOP 0 1 z MAX COUNT 1", "*2 $1 z *1 *2 $1 a ,1", "[z [[a 1.0]]]") {
             try await $0.bzmpop(["z"], from: .max, timeout: nil)
+        },
+    ]
+}
+
+extension CollectionCase {
+    private static let id = StreamID(ms: 5, sequence: 1)
+    private static let end = StreamID.max
+    private static let entries = "*1 *2 $3 5-1 *2 $1 f $1 v"
+    private static let shown = "[[[5 1] [[f [118]]]]]"
+
+    private static let streams: [Self] = [
+        write("XADD s MAXLEN 9 * a 1 b x", "$3 5-1", "[5 1]") {
+            try await $0.xadd("s", ["b": "x", "a": 1], trimming: .maxLength(9))
+        },
+        read("XLEN s", ":1", "1") { try await $0.xlen("s") },
+        read("XRANGE s 5-1 \(end)", entries, shown) { try await $0.xrange("s", from: id) },
+        read("XREVRANGE s 5-1 0-0 COUNT 1", entries, shown) {
+            try await $0.xrevrange("s", through: id, count: 1)
+        },
+        read("XREAD STREAMS s t 0-0 5-1", "%1 $1 s \(entries)", "[[s \(shown)]]") {
+            try await $0.xread(after: ["t": id, "s": .zero])
+        },
+        write("XDEL s 5-1", ":1", "1") { try await $0.xdel("s", [id]) },
+        write("XTRIM s MINID 5-1", ":2", "2") { try await $0.xtrim("s", .minID(id)) },
+        write("XSETID s 5-1", "+OK", "[]") { try await $0.xsetid("s", to: id) },
+        write("XGROUP CREATE s g $ MKSTREAM", "+OK", "[]") {
+            try await $0.xgroupCreate("s", group: "g")
+        },
+        write("XGROUP SETID s g 5-1", "+OK", "[]") {
+            try await $0.xgroupSetID("s", group: "g", after: id)
+        },
+        write("XGROUP DESTROY s g", ":1", "true") { try await $0.xgroupDestroy("s", group: "g") },
+        write("XGROUP CREATECONSUMER s g c", ":1", "true") {
+            try await $0.xgroupCreateConsumer("s", group: "g", consumer: "c")
+        },
+        write("XGROUP DELCONSUMER s g c", ":2", "2") {
+            try await $0.xgroupDeleteConsumer("s", group: "g", consumer: "c")
+        },
+        write("XREADGROUP GROUP g c NOACK STREAMS s >", "%1 $1 s \(entries)", "[[s \(shown)]]") {
+            try await $0.xreadgroup(["s"], group: "g", consumer: "c", awaitsAck: false)
+        },
+        write("XREADGROUP GROUP g c BLOCK 50 STREAMS s >", "_", "[]") {
+            try await $0.xreadgroup(["s"], group: "g", consumer: "c", timeout: .milliseconds(50))
+        },
+        write("XREADGROUP GROUP g c STREAMS s 0-0", "%1 $1 s *1 *2 $3 5-1 _", "[[[5 1] []]]") {
+            try await $0.xreadgroup("s", group: "g", consumer: "c", pendingAfter: .zero)
+        },
+        write("XACK s g 5-1", ":1", "1") { try await $0.xack("s", group: "g", [id]) },
+        read("XPENDING s g IDLE 0 0-0 5-1 9 c", "*1 *4 $3 5-1 $1 c :7 :2", "[2]") {
+            try await $0.xpending("s", group: "g", consumer: "c", through: id, count: 9)
+                .map(\.deliveryCount)
+        },
+        write("XCLAIM s g c 1000 5-1", entries, shown) {
+            try await $0.xclaim("s", group: "g", consumer: "c", [id], minIdle: .seconds(1))
+        },
+        write("XAUTOCLAIM s g c 0 0-0", "*3 $3 0-0 \(entries) *1 $3 4-0", "[nil \(shown) [[4 0]]]")
+        {
+            try await $0.xautoclaim("s", group: "g", consumer: "c", minIdle: .zero)
+        },
+        read(
+            "XINFO STREAM s",
+            "%4 $6 length :1 $17 last-generated-id $3 5-1 $13 entries-added :2 $6 groups :3",
+            "[1 [5 1] 2 3]"
+        ) { try await $0.xinfo("s") },
+        read(
+            "XINFO GROUPS s",
+            "*1 %5 $4 name $1 g $9 consumers :1 $7 pending :2 $17 last-delivered-id $3 5-1 "
+                + "$3 lag _", "[[g 1 2 [5 1] nil]]"
+        ) { try await $0.xinfoGroups("s") },
+        read("XINFO CONSUMERS s g", "*1 %3 $4 name $1 c $7 pending :2 $4 idle :7", "[2]") {
+            try await $0.xinfoConsumers("s", group: "g").map(\.pendingCount)
         },
     ]
 }
