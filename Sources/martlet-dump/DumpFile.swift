@@ -26,7 +26,7 @@ struct DumpedKey {
     let deadlineMs: UInt64
     /// Of a string or a HyperLogLog; the first is what `GET` shows.
     let siblings: [[UInt8]]
-    /// A hash, set, sorted set or list.
+    /// A hash, set, sorted set, list or stream.
     let collection: Value?
 
     init(name: [UInt8], record: [UInt8], database: Int) throws(DecodingError) {

@@ -68,7 +68,7 @@ struct Import {
         async throws
     {
         let databases = try await Databases(configuration)
-        let recordSizeMax = try await ServerLimits(of: databases.client).argumentSizeMax
+        let limits = try await ServerLimits(of: databases.client)
         let markPath = options.markPath
         var mark = options.resumes ? markPath.flatMap { try? FileSystem.readText($0) } : nil
         // Pages before the mark count once it is found, which proves that they were imported.
@@ -82,9 +82,9 @@ struct Import {
             let place = "\(databases.clusterID) \(file.digest)" + options.selection
             if mark == nil {
                 isWriting = true
-                let (unfit, same) = try await offer(
-                    page.keys, to: client, recordSizeMax: recordSizeMax)
-                try await write(unfit, to: client)
+                let (unfit, same) = try await offer(page.keys, to: client, limits)
+                let rest = try await writeLarge(unfit, to: client, limits, &progress.omissions)
+                try await write(rest, to: client)
                 isWriting = false
                 progress.note(newContexts: unfit.count + same)
                 progress.note(page)
@@ -101,17 +101,18 @@ struct Import {
 
     /// Returns the keys that have yet to be written, and how many were the same under other dots.
     private func offer(
-        _ keys: [DumpedKey], to client: Martlet, recordSizeMax: Int
+        _ keys: [DumpedKey], to client: Martlet, _ limits: ServerLimits
     ) async throws -> (unfit: [DumpedKey], same: Int) {
         var (offered, unfit, same) = ([DumpedKey](), [DumpedKey](), 0)
         var pipeline = Pipeline()
         for key in keys {
-            guard key.record.count <= recordSizeMax else {
+            let words = ["DIMPORT".storedBytes, key.name, key.record]
+            guard limits.accepts(OrderedWrites.Write(arguments: words, keys: [key.name])) else {
                 unfit.append(key)
                 continue
             }
             offered.append(key)
-            try pipeline.command(words: ["DIMPORT", Key(key.name), key.record], on: Key(key.name))
+            try pipeline.command(words: words, on: Key(key.name))
         }
         for (key, response) in zip(offered, try await client.insist(on: pipeline)) {
             switch response.text {
@@ -121,6 +122,34 @@ struct Import {
             }
         }
         return (unfit, same)
+    }
+
+    /// Writes the collections that do not fit one command, and returns the other keys.
+    private func writeLarge(
+        _ keys: [DumpedKey], to client: Martlet, _ limits: ServerLimits,
+        _ omissions: inout Omissions
+    ) async throws -> [DumpedKey] {
+        var rest: [DumpedKey] = []
+        for key in keys {
+            let deadlineMs = key.deadlineMs > 0 ? key.deadlineMs : nil
+            guard let value = key.collection,
+                case let words = value.command(writing: key.name, deadlineMs: deadlineMs),
+                !limits.accepts(OrderedWrites.Write(arguments: words, keys: [key.name]))
+            else {
+                rest.append(key)
+                continue
+            }
+            guard
+                let parts = CollectionParts(
+                    value, key: key.name, deadlineMs: deadlineMs, limits: limits)
+            else {
+                throw Failure.failed(
+                    "'\(Key(key.name))' counts \(value.storedSize) bytes, and it or one of its "
+                        + "elements is too large: see 'collection-max' and 'value-max'")
+            }
+            try await parts.write(with: client, &omissions)
+        }
+        return rest
     }
 
     private func write(_ keys: [DumpedKey], to client: Martlet) async throws {

@@ -21,10 +21,10 @@ extension Martlet {
         }
     }
 
-    func sizeSetting(_ name: String) async throws -> Int {
+    func sizeSetting(_ name: String, else fallback: Int? = nil) async throws -> Int {
         let setting = try await command("CONFIG", "GET", name, isRead: true)
         let value = setting[name] ?? setting.items?.last
-        guard let size = value?.text.flatMap({ Int($0) }) else {
+        guard let size = value?.text.flatMap({ Int($0) }) ?? fallback else {
             throw Failure.failed("the server did not report its '\(name)'")
         }
         return size

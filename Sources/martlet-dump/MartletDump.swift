@@ -93,6 +93,7 @@ extension DumpedKey {
         case .set: "set"
         case .sortedSet: "zset"
         case .list: "list"
+        case .stream: "stream"
         }
     }
 
@@ -109,6 +110,9 @@ extension DumpedKey {
                         "deadline_ms": $0.deadlineMs.map(JSON.exact) ?? .null,
                     ]
                 })
+        case .stream(let stream):
+            .array(
+                stream.entries.map { ["id": .string("\($0.id)"), "fields": Self.json($0.fields)] })
         case .sortedSet(let members):
             // As text, because JSON has no infinity.
             .array(

@@ -19,7 +19,7 @@ struct Options {
         or followed by anything else; 'import' then reports how many keys it wrote.
 
         'import' also reads the RDB and AOF files of Redis 2 to 8 and Valkey 9. For a multi-part
-        AOF, FILE is its directory or manifest. Whatever Martlet cannot hold, such as streams and
+        AOF, FILE is its directory or manifest. Whatever Martlet cannot hold, such as arrays and
         module types, is named and counted. An AOF replaces every key that it names, and is always
         replayed from its start.
 

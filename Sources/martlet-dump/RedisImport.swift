@@ -4,6 +4,7 @@ internal import MartletHashing
 internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
+internal import MartletRESP
 
 /// Imports Redis' RDB or AOF files.
 ///
@@ -12,6 +13,19 @@ internal import MartletRDB
 /// command takes effect twice, however often the import is run.
 struct RedisImport {
     private static let tooLarge = "larger than 'value-max' or another size limit"
+
+    /// How one key of an RDB file is written.
+    private enum KeyWrite {
+        case whole(OrderedWrites.Write)
+        case parts(CollectionParts, OrderedWrites.Write.Tally)
+
+        var tally: OrderedWrites.Write.Tally {
+            switch self {
+            case .whole(let write): write.tally
+            case .parts(_, let tally): tally
+            }
+        }
+    }
 
     private let databases: Databases
     private let options: Options
@@ -41,7 +55,7 @@ struct RedisImport {
             ? try RedisSurvey(paths) { options.destination(of: $0, among: databases.count) != nil }
             : nil
         files = try RedisFiles(
-            paths, first: first, valueSizeMax: limits.valueSizeMax,
+            paths, first: first, valueSizeMax: max(limits.valueSizeMax, limits.collectionSizeMax),
             commandSizeMax: limits.commandSizeMax)
         writes = OrderedWrites(databases)
         hasCommands = survey?.hasCommands ?? false
@@ -89,7 +103,7 @@ struct RedisImport {
                     progress.note(write.tally)
                     continue
                 }
-                try await send(write, to: database, isOverwrite: true, &progress)
+                try await send(write, of: key.name, to: database, &progress)
                 // The mark stays before a rejected key, so that a resumed run reports that too.
                 if let markPath, writes.isEmpty, !writes.hasRejections {
                     let mark = identity + String(count)
@@ -115,7 +129,7 @@ struct RedisImport {
     // MARK: Keys
 
     private mutating func write(for key: RDBKey, in database: Int, _ progress: inout Progress)
-        -> OrderedWrites.Write?
+        -> KeyWrite?
     {
         let nowMs = isAOF ? 0 : SystemClock.wallMs()
         guard key.deadlineMs ?? .max > nowMs else {
@@ -139,7 +153,10 @@ struct RedisImport {
             let write = OrderedWrites.Write(
                 arguments: value.command(writing: key.name, deadlineMs: deadlineMs),
                 keys: [key.name], tally: .key(valueSize: value.size))
-            if limits.accepts(write) { return write }
+            if limits.accepts(write), limits.fits(value) { return .whole(write) }
+            let parts = CollectionParts(
+                value, key: key.name, deadlineMs: deadlineMs, limits: limits)
+            if let parts { return .parts(parts, write.tally) }
             progress.omissions.note(Self.tooLarge, name: key.name)
         }
         return nil
@@ -149,6 +166,20 @@ struct RedisImport {
         let isChosen = options.database != nil
         let advice = databases.count > 1 ? " (see --database)" : " (finalize the upgrade first)"
         progress.omissions.note(reason + (isChosen ? "" : advice), name: name, isIntended: isChosen)
+    }
+
+    private mutating func send(
+        _ write: KeyWrite, of key: [UInt8], to database: Int, _ progress: inout Progress
+    ) async throws {
+        switch write {
+        case .whole(let write): try await send(write, to: database, isOverwrite: true, &progress)
+        case .parts(let parts, let tally):
+            hasWritten = true
+            try await writes.flush(&progress)
+            if isAOF { _ = isFirstUse(of: key, in: database) }
+            try await parts.write(with: databases.client(of: database), &progress.omissions)
+            progress.note(tally)
+        }
     }
 
     /// - Parameter isOverwrite: whether its result is independent of what the keys held.
@@ -239,7 +270,8 @@ struct RedisImport {
             }
             command.arguments = command.arguments[..<3] + (replaces ? ["REPLACE".storedBytes] : [])
         }
-        let flags = CommandTable.find(command.arguments[0])?.flags ?? []
+        if name == "xadd" || name == "xtrim" { command.removeLimitOfExactTrim() }
+        let flags = CommandUse(in: ArgumentList(command.arguments))?.spec.flags ?? []
         // Redis logs a PFCOUNT that has updated its cache.
         guard !flags.contains(.readonly) else { return }
         // Only writes to keys are sent: a file must not be able to administer the cluster.
@@ -255,10 +287,28 @@ struct RedisImport {
         guard limits.accepts(write) else {
             return progress.omissions.note(Self.tooLarge, name: subject)
         }
-        expiries[database].shift(&command, valueSizeMax: limits.valueSizeMax)
+        expiries[database].shift(&command, valueSizeMax: limits.collectionSizeMax)
         write.arguments = command.arguments
         let isOverwrite =
             name == "del" || name == "unlink" || name == "set" && command.arguments.count == 3
         try await send(write, to: database, isOverwrite: isOverwrite, &progress)
+    }
+}
+
+extension AOFCommand {
+    /// Redis logs an approximate trim as an exact one, but keeps its `LIMIT`. It ignores that
+    /// when it loads the log, and rejects it from a client.
+    fileprivate mutating func removeLimitOfExactTrim() {
+        var index = 2
+        while let option = keyword(at: index), index + 1 < arguments.count {
+            switch option {
+            case "nomkstream": index += 1
+            case "maxlen", "minid":
+                guard keyword(at: index + 1) != "~" else { return }
+                index += keyword(at: index + 1) == "=" ? 3 : 2
+            case "limit": arguments.removeSubrange(index...index + 1)
+            default: return
+            }
+        }
     }
 }

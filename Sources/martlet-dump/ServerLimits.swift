@@ -1,5 +1,6 @@
 internal import MartletClient
 internal import MartletCommands
+internal import MartletObjects
 internal import MartletRESP
 
 /// What the cluster accepts. A node closes the connection of a client that exceeds these limits.
@@ -10,14 +11,23 @@ struct ServerLimits {
     private static let argumentOverhead = 16
 
     let valueSizeMax: Int
+    let collectionSizeMax: Int
     let commandSizeMax: Int
 
     init(of client: Martlet) async throws {
         valueSizeMax = try await client.sizeSetting("proto-max-bulk-len")
+        // Earlier releases limit collections by `value-max`.
+        collectionSizeMax = try await client.sizeSetting("collection-max", else: valueSizeMax)
         commandSizeMax = try await client.sizeSetting("client-query-buffer-limit")
     }
 
     var argumentSizeMax: Int { valueSizeMax + Self.argumentSlack }
+
+    /// Whether the cluster stores a value of this size.
+    func fits(_ value: Value) -> Bool {
+        if case .string(let bytes) = value { return bytes.count <= valueSizeMax }
+        return value.storedSize <= collectionSizeMax
+    }
 
     func accepts(_ write: OrderedWrites.Write) -> Bool {
         let sizes = write.arguments.map(\.count)

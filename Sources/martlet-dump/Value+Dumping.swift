@@ -11,6 +11,8 @@ extension Value {
         case .hash(let fields): fields.reduce(0) { $0 + $1.name.count + $1.value.count }
         case .set(let elements), .list(let elements): elements.reduce(0) { $0 + $1.count }
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count }
+        case .stream(let stream):
+            stream.entries.reduce(0) { $1.fields.reduce($0) { $0 + $1.count } }
         }
     }
 

@@ -79,7 +79,7 @@ extension ClusterScenarios.MigrationScenarios {
         try redis.addAllTypes()
         try redis.run("SELECT 1", "SET string other", "SELECT 15", "SADD set c", "SELECT 0")
         let expected = try redis.digest()
-        try redis.run("XADD events * a b", "SELECT 16", "SET string far", "SAVE")
+        try redis.run("XADD events 1-1 a b", "SELECT 16", "SET string far", "SAVE")
         try cluster[0].call("HSET", "hash", "stale", "1")
 
         let cut = try shell("head -c -3 dump.rdb >cut; dump import cut", in: folder, cluster[0])
@@ -88,8 +88,9 @@ extension ClusterScenarios.MigrationScenarios {
 
         let run = try shell("gzip <dump.rdb | dump import -", in: folder, cluster[0])
         #expect(run.ending == .exited(3), "\(run.errors)")
-        #expect(run.output.hasPrefix("Partial: 9 keys"), "\(run.output)")
-        #expect(run.output.contains("Skipped 1: stream: 'events'"))
+        #expect(run.output.hasPrefix("Partial: 10 keys"), "\(run.output)")
+        #expect(try cluster[0].call("XLEN", "events") == .integer(1))
+        try cluster[0].call("DEL", "events")
         #expect(run.output.contains("Skipped 1: key in database 16 (see --database): 'string'"))
 
         // After the flush the records cannot be kept, and the keys are written anew.
@@ -178,7 +179,7 @@ extension ClusterScenarios.MigrationScenarios {
         try node.call("SET", "own", "1")
         try writeAOF(
             [
-                "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "XADD s 1-1 a b", "SHUTDOWN",
+                "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "JSON.SET s . 1", "SHUTDOWN",
                 "SET moved 1", "MOVE moved 1", "SELECT 1", "SET a other", "FLUSHDB", "SELECT 20",
                 "SET far 1",
                 "SELECT 2", "SET back 2 PXAT 4102444800123", "MOVE back 0", "SELECT 0",
@@ -187,8 +188,8 @@ extension ClusterScenarios.MigrationScenarios {
         let run = try shell("dump import log", in: node.folder, node)
         #expect(run.ending == .exited(3), "\(run.errors)")
         for reason in [
-            "INCR rejected with ERR", "command XADD: 's'", "command SHUTDOWN", "in database 20",
-            "incomplete command",
+            "INCR rejected with ERR", "command JSON.SET: 's'", "command SHUTDOWN",
+            "in database 20", "incomplete command",
         ] {
             #expect(run.output.contains(reason), "\(run.output)")
         }
