@@ -107,6 +107,27 @@ extension ClusterScenarios.MigrationScenarios {
         }
     }
 
+    @Test func `collections that do not fit one command are imported in parts`() throws {
+        let (folder, node) = (try TemporaryFolder(), try Server.alone(["value-max": "64kb"]))
+        let redis = try Redis(in: folder)
+        for index in 1...150 {
+            let element = String(repeating: "e", count: 1_000) + "\(index)"
+            try redis.run("RPUSH list \(element)", "XADD stream \(index) f \(element)")
+        }
+        try redis.run(
+            "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS stream >",
+            "XDEL stream 1", "PEXPIREAT list 4102444800123", "SAVE")
+        let own = "dump export own; dump import own"
+        for line in ["dump import dump.rdb", "dump import dump.rdb", own] {
+            let run = try shell(line, in: folder, node)
+            #expect(run.isSuccess, "\(run.errors)")
+            #expect(try node.call("LLEN", "list") == .integer(150))
+            #expect(try node.call("PEXPIRETIME", "list") == .integer(4_102_444_800_123))
+            #expect(try node.call("XLEN", "stream") == .integer(149))
+        }
+        #expect(try node.call("XACK", "stream", "g", "1", "2", "3") == .integer(2))
+    }
+
     @Test(arguments: ["yes", "no"])
     func `a multi-part AOF gives the same keys however often it is imported`(preamble: String)
         throws

@@ -37,7 +37,8 @@ OPTIONS = {
         ("georadius", "georadius_ro", "georadiusbymember", "georadiusbymember_ro", "geosearch",
          "geosearchstore"), "WITHDIST WITHHASH WITHCOORD ASC DESC COUNT ANY STORE STOREDIST"),
     "xadd": "NOMKSTREAM MAXLEN MINID LIMIT ~ = * 1-* 5", "xtrim": "MAXLEN MINID LIMIT ~ = 0 5",
-    "xrange": "- + (1 COUNT 1", "xrevrange": "- + (1 COUNT 1", "xsetid": "ENTRIESADDED MAXDELETEDID 5",
+    "xrange": "- + (1 COUNT 1", "xrevrange": "- + (1 COUNT 1",
+    "xsetid": "ENTRIESADDED MAXDELETEDID 5",
     # Not BLOCK, after which a drawn number could be a long wait.
     "xread": "COUNT STREAMS a $ 0", "xreadgroup": "GROUP COUNT NOACK STREAMS a > 0",
     "xgroup|create": "$ 0 MKSTREAM ENTRIESREAD", "xgroup|setid": "$ 0 ENTRIESREAD",
@@ -84,9 +85,9 @@ SHAPES = {
     "geosearchstore": "kkPggXddU",
     "blpop": "kkW", "brpop": "kW", "bzpopmin": "kW", "bzpopmax": "kkW", "brpoplpush": "kkW",
     "blmove": "kkLLW", "blmpop": "W2kkL", "bzmpop": "W1kZ",
-    "xadd": "kIkv", "xrange": "kII", "xrevrange": "kII", "xdel": "kI", "xsetid": "kI", "xread": "TkI",
-    "xreadgroup": "GAkTkI", "xgroup|create": "kAI", "xgroup|setid": "kAI", "xack": "kAI",
-    "xpending": "kAIIi", "xclaim": "kAk0I", "xautoclaim": "kAk0I",
+    "xadd": "kIkv", "xrange": "kII", "xrevrange": "kII", "xdel": "kI", "xsetid": "kI",
+    "xread": "TkI", "xreadgroup": "GAkTkI", "xgroup|create": "kAI", "xgroup|setid": "kAI",
+    "xack": "kAI", "xpending": "kAIIi", "xclaim": "kAk0I", "xautoclaim": "kAk0I",
 }
 
 # Others have to wait for as long as these say.
@@ -206,7 +207,7 @@ class Words:
             case "S": return random.choice((b"*", b"max*", b"value-max", b"[", b"save"))
             case "M": return random.choice((b"MATCH", b"COUNT", b"ALL", b"WRITE"))
             case "W": return random.choice((b"0.001", b"0.001", b"-1", b"nan", b"1e300"))
-            case "I": return random.choice((b"*", b">", b">", b"$", b"-", b"+", b"0", b"1-1", self.integer()))
+            case "I": return random.choice((*b"* > > $ - + 0 1-1".split(), self.integer()))
             case "T": return b"STREAMS"
             case "G": return b"GROUP"
             case "A": return random.choice((b"a", b"b"))
