@@ -1,4 +1,5 @@
 import MartletCommands
+import MartletObjects
 import MartletRESP
 import MartletRecords
 import Testing

@@ -33,7 +33,8 @@ Operation = list[tuple[list[Command], object]]
 
 def lock(client: int) -> Operation:
     key = f"lock:{client}"
-    return [([["SET", key, "me", "NX", "PX", 60_000]], "OK"), ([["EVAL", RELEASE, 1, key, "me"]], 1)]
+    return [
+        ([["SET", key, "me", "NX", "PX", 60_000]], "OK"), ([["EVAL", RELEASE, 1, key, "me"]], 1)]
 
 
 def script(client: int) -> Operation:
@@ -84,7 +85,8 @@ def throughput(
                 for connection, operation in clients:
                     connection.expect_last(*operation[step])
             count += CLIENTS
-        return count / (time.monotonic() - began), count / (cpu_seconds(system) - cpu)
+        elapsed, used = time.monotonic() - began, cpu_seconds(system) - cpu
+    return count / elapsed, count / used
 
 
 def latencies(system: Untyped) -> tuple[float, float]:
@@ -119,7 +121,8 @@ def idle_share(system: Untyped, command: Callable[[int], Command] | None, second
         time.sleep(3)
         before = cpu_seconds(system)
         time.sleep(seconds)
-        return (cpu_seconds(system) - before) / seconds
+        used = cpu_seconds(system) - before
+    return used / seconds
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:

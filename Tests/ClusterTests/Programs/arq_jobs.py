@@ -15,7 +15,9 @@ async def record(_context, number):
 async def produce():
     pool = await arq.create_pool(settings)
     jobs = [await pool.enqueue_job("record", number) for number in range(harness.COUNT)]
-    results = [await job.result(timeout=90, poll_delay=0.05) for job in jobs]
+    while await pool.zcard(arq.constants.default_queue_name):
+        await asyncio.sleep(0.05)
+    results = [await job.result() for job in jobs]
     assert results == [2 * number for number in range(harness.COUNT)]
 
 

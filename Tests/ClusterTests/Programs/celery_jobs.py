@@ -5,7 +5,12 @@ import harness
 
 app = celery.Celery("jobs", broker=harness.url(), backend=harness.url())
 record = app.task(name="record")(harness.record)
-total = app.task(name="total")(lambda numbers: sum(numbers))
+
+
+@app.task(name="total")
+def total(numbers):
+    return sum(numbers)
+
 
 if len(sys.argv) == 1:
     app.worker_main(["--quiet", "worker", "--pool=solo", "--without-mingle", "--loglevel=ERROR"])

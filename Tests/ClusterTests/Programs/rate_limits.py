@@ -10,14 +10,12 @@ from limits.strategies import FixedWindowRateLimiter, MovingWindowRateLimiter
 LIMIT = limits.parse("50/hour")
 
 
-def hit(strategy, port):
-    limiter = strategy(storage := limits.storage.storage_from_string(f"redis://127.0.0.1:{port}"))
-    assert storage.check()
-    return sum(limiter.hit(LIMIT, strategy.__name__) for _ in range(30))
+def hit(strategy, storage):
+    return sum(strategy(storage).hit(LIMIT, strategy.__name__) for _ in range(30))
 
 
-ports = 2 * sys.argv[1:]
+storages = [limits.storage.RedisStorage(f"redis://127.0.0.1:{port}") for port in 2 * sys.argv[1:]]
 for strategy in (FixedWindowRateLimiter, MovingWindowRateLimiter):
-    with ThreadPoolExecutor(len(ports)) as pool:
-        allowed = sum(pool.map(hit, repeat(strategy), ports))
+    with ThreadPoolExecutor(len(storages)) as pool:
+        allowed = sum(pool.map(hit, repeat(strategy), storages))
     assert allowed == LIMIT.amount, (strategy, allowed)
