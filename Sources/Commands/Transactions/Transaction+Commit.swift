@@ -20,7 +20,7 @@ extension Transaction {
         guard !dirty.isEmpty else {
             return release(held.count > 1 ? .validated(reply) : .reply(reply))
         }
-        guard held.count > 1 else { return write(dirty.sorted()) }
+        guard held.count > 1 else { return write(written) }
         // The keys that were only read must still be locked too.
         let keys = held.sorted()
         phase = .preparing(keys)
@@ -29,20 +29,20 @@ extension Transaction {
 
     mutating func notePrepared(_ keys: [TransactionKey], _ replies: [Reply]) -> MultiKeyPlan.Step {
         if let error = replies.first(where: \.isError) { return fail(error) }
-        guard dirty.count > 1 else { return write(dirty.sorted()) }
+        guard dirty.count > 1 else { return write(written) }
         var size = 0
         for case (let key, .bulk(let record)) in zip(keys, replies) {
             commit.records[key] = record
             size += record.count
         }
         guard commit.records.count == dirty.count, size <= TransactionStep.recordsSizeMax else {
-            return write(dirty.sorted())
+            return write(written)
         }
         return propose()
     }
 
     private mutating func propose() -> MultiKeyPlan.Step {
-        let writes = dirty.sorted().map {
+        let writes = written.map {
             TransactionDecision.Write(key: $0, record: commit.records[$0] ?? [])
         }
         phase = .deciding(isProposed: true)
@@ -55,7 +55,7 @@ extension Transaction {
             // Its record may have reached a replica, which does no harm beside the abort record.
             guard reply != .null else { return fail(TransactionStep.lost) }
             (commit.hasDecision, commit.retries) = (true, 0)
-            return write(dirty.sorted())
+            return write(written)
         }
         commit.retries += 1
         if isProposed, error.outcome == .notDone {
@@ -63,7 +63,7 @@ extension Transaction {
             // part of the transaction. That is better than refusing every transaction of this node.
             if error.code == "NOQUORUM" {
                 commit.retries = 0
-                return write(dirty.sorted())
+                return write(written)
             }
             return commit.retries <= Self.retriesMax ? propose() : fail(reply)
         }

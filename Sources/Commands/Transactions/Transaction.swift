@@ -84,6 +84,9 @@ public struct Transaction: MultiKeyCommand {
     /// The keys that may have a branch, and those whose branch has writes.
     var held: Set<TransactionKey> = []
     var dirty: Set<TransactionKey> = []
+    /// The latter in the order of their first writes, in which they are committed: it decides which
+    /// of its keys a blocked client gets.
+    private(set) var written: [TransactionKey] = []
     /// The keys that are locked before the body's next requests run.
     private var missing: [TransactionKey] = []
     private var waiting: (requests: [KeyRequest], command: String)?
@@ -197,7 +200,7 @@ public struct Transaction: MultiKeyCommand {
         var results: [Reply] = []
         for (key, reply) in zip(keys, replies) {
             guard case .array(let parts) = reply, parts.count == 2 else { return fail(reply) }
-            if parts[1] == .integer(1) { dirty.insert(key) }
+            if parts[1] == .integer(1), dirty.insert(key).inserted { written.append(key) }
             results.append(parts[0])
         }
         return runBody(results)
@@ -296,7 +299,7 @@ public struct Transaction: MultiKeyCommand {
             }
             id.serial += 1
             body.restart()
-            (dirty, waiting, writtenSize, commit) = ([], nil, 0, Commit())
+            (dirty, written, waiting, writtenSize, commit) = ([], [], nil, 0, Commit())
             return beginAttempt()
         }
     }
