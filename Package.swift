@@ -228,8 +228,8 @@ let package = Package(
                 "ControlPlane", "Engine",
                 "Essentials", "HashSlots", "Hashing",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
-                "Platform", "RESP",
-                "Records", "Settings", "Storage", "TLS",
+                "Platform", "RDB", "RESP",
+                "Records", "Scripting", "Settings", "Storage", "TLS",
             ]),
         library(
             "Simulator",

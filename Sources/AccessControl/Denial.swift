@@ -57,6 +57,18 @@ public enum Denial: Sendable, Equatable {
                 + "no permission to \(action)")
     }
 
+    /// For a command that a script calls.
+    public var replyInScript: Reply {
+        let action =
+            switch self {
+            case .command: "run this command or subcommand"
+            case .key, .pattern:
+                "access at least one of the keys mentioned in the command arguments"
+            case .channel: "publish to the channel mentioned in the command"
+            }
+        return .error("ERR The user executing the script can't \(action)")
+    }
+
     public var replyToDryRun: Reply {
         let verb = if case .command = self { "run" } else { "access" }
         let head = [UInt8]("This user has no permissions to \(verb) the '")

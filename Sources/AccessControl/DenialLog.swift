@@ -3,6 +3,13 @@ public import MartletRESP
 
 /// `ACL LOG`: the latest denied commands and failed logins, with repetitions counted together.
 public struct DenialLog: Sendable {
+    /// Where a command came from, as `ACL LOG` names it.
+    public enum Context: String, Sendable {
+        case topLevel = "toplevel"
+        case transaction = "multi"
+        case script = "lua"
+    }
+
     /// What was denied to whom.
     public struct Event: Sendable, Equatable {
         /// Keys, and the user names of failed logins, can be long.
@@ -11,20 +18,24 @@ public struct DenialLog: Sendable {
         let reason: String
         let object: [UInt8]
         let userName: [UInt8]
-        let isInTransaction: Bool
+        let context: Context
 
         public init(_ denial: Denial, of user: User, isInTransaction: Bool) {
+            self.init(denial, of: user, in: isInTransaction ? .transaction : .topLevel)
+        }
+
+        public init(_ denial: Denial, of user: User, in context: Context) {
             reason = denial.reason
             object = Array(denial.object.prefix(Self.sizeMax))
             userName = user.name
-            self.isInTransaction = isInTransaction
+            self.context = context
         }
 
         public init(failedLoginOf name: [UInt8], isInTransaction: Bool) {
             reason = "auth"
             object = [UInt8]("AUTH")
             userName = Array(name.prefix(Self.sizeMax))
-            self.isInTransaction = isInTransaction
+            context = isInTransaction ? .transaction : .topLevel
         }
     }
 
@@ -67,11 +78,10 @@ public struct DenialLog: Sendable {
 
     private static func describe(_ entry: Entry, nowMs: UInt64) -> Reply {
         let ageSeconds = Double(max(nowMs, entry.lastMs) - entry.lastMs) / 1000
-        let context = entry.event.isInTransaction ? "multi" : "toplevel"
         return .map([
             .bulk("count"), .integer(entry.count),
             .bulk("reason"), .bulk(entry.event.reason),
-            .bulk("context"), .bulk(context),
+            .bulk("context"), .bulk(entry.event.context.rawValue),
             .bulk("object"), .bulk(entry.event.object),
             .bulk("username"), .bulk(entry.event.userName),
             .bulk("age-seconds"), .double(ageSeconds),

@@ -35,6 +35,12 @@ public enum Invocation: Sendable {
         return interpret(ArgumentList(arguments), CommandTable.peerIndex, command: &command)
     }
 
+    /// Reads a command that a client's script calls. There must be at least one argument.
+    public static func interpret(ofClient arguments: ArgumentList) -> Invocation {
+        var command: CommandID?
+        return interpret(arguments, CommandTable.clientIndex, command: &command)
+    }
+
     static func interpret(
         _ arguments: some RequestArguments, _ index: CommandIndex, command: inout CommandID?
     ) -> Invocation {

@@ -24,9 +24,28 @@ public enum DumpPayload {
         let type = value.typeCode(in: version)
         var bytes = [type.rawValue]
         bytes.appendRDB(value, as: type)
+        appendFooter(version, to: &bytes)
+        return bytes
+    }
+
+    static func appendFooter(_ version: RDBVersion, to bytes: inout [UInt8]) {
         bytes.appendLittleEndian(UInt16(version.number))
         bytes.appendLittleEndian(CRC64.checksum(bytes, in: 0..<bytes.count))
-        return bytes
+    }
+
+    /// Checks the footer, and returns what is before it.
+    static func contents(of payload: [UInt8]) throws(Failure)
+        -> (input: RDBInput, version: RDBVersion)
+    {
+        let end = payload.count - footerSize
+        guard end >= 0 else { throw .versionOrChecksum }
+        var footer = ByteReader(payload, in: end..<payload.count)
+        guard let number = try? footer.readLittleEndian(UInt16.self),
+            let version = RDBVersion(Int(number)),
+            let checksum = try? footer.readLittleEndian(UInt64.self),
+            checksum == CRC64.checksum(payload, in: 0..<payload.count - 8)
+        else { throw .versionOrChecksum }
+        return (RDBInput(Array(payload[..<end])), version)
     }
 
     /// Reads a payload of Redis up to 8.8 or of Valkey up to 9.1.
@@ -36,16 +55,8 @@ public enum DumpPayload {
     ///
     /// - Parameter sizeMax: for a string, or for all elements together plus 8 bytes each.
     public static func decode(_ payload: [UInt8], sizeMax: Int) throws(Failure) -> Value {
-        let end = payload.count - footerSize
-        guard end >= 0 else { throw .versionOrChecksum }
-        var footer = ByteReader(payload, in: end..<payload.count)
-        guard let number = try? footer.readLittleEndian(UInt16.self),
-            let version = RDBVersion(Int(number)),
-            let checksum = try? footer.readLittleEndian(UInt64.self),
-            checksum == CRC64.checksum(payload, in: 0..<payload.count - 8)
-        else { throw .versionOrChecksum }
         // As in Redis, bytes between the value and the footer are ignored.
-        var input = RDBInput(Array(payload[..<end]))
+        var (input, version) = try Self.contents(of: payload)
         let contents = try? ValueDecoder.decode(
             TypeCode(input.readByte(), in: version), from: &input, version: version,
             sizeMax: sizeMax)

@@ -30,6 +30,9 @@ public import MartletPlacement
 //                           start counts its hint accounts or trees anew
 //     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
 //                           cluster: writes are held until it is known whether it was made
+//     key "script:" 40 bytes  a loaded script, by its SHA-1 in hexadecimal (Server, `ScriptTable`)
+//     key "script-flush"    u64 (big endian), µs: the timestamp of the last SCRIPT FLUSH
+//     key "functions"       the libraries of functions (Server, `FunctionCatalog`)
 
 /// Names of the records that a node keeps about itself, in `Family.meta`.
 public enum NodeFactKey {
@@ -49,6 +52,10 @@ public enum NodeFactKey {
     public static let restored = Array("restored".utf8)
     public static let raftBallot = Array("raft-ballot".utf8)
     public static let raftSnapshot = Array("raft-snapshot".utf8)
+    public static let scriptFlush = Array("script-flush".utf8)
+    public static let functions = Array("functions".utf8)
+
+    public static func script(sha: String) -> [UInt8] { Array("script:".utf8) + sha.utf8 }
 
     public static let pastLives = Array("past-lives".utf8)
     /// A node's identifier follows.

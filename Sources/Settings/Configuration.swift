@@ -90,6 +90,8 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var commandBytesMax = 0
     public internal(set) var clientOutputBytesMax = 0
     public internal(set) var clientMemoryBytesMax = 0
+    public internal(set) var scriptTimeLimitMs = 0
+    public internal(set) var scriptMemoryBytesMax = 0
 
     // Overload.
     public internal(set) var overloadDelayMs = 0

@@ -16,7 +16,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "bind") {
             $0.listeners.compactMap(\.tcp?.host).joined(separator: " ")
         },
-        RedisSetting(name: "busy-reply-threshold") { _ in "5000" },
+        RedisSetting(name: "busy-reply-threshold") { "\($0.scriptTimeLimitMs)" },
         RedisSetting(name: "client-output-buffer-limit") {
             "normal \($0.clientOutputBytesMax) 0 0 slave 0 0 0 pubsub 0 0 0"
         },
@@ -43,7 +43,7 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "list-max-listpack-size") { _ in "-2" },
         RedisSetting(name: "list-max-ziplist-size") { _ in "-2" },
         RedisSetting(name: "loglevel") { $0.logLevel.redisName },
-        RedisSetting(name: "lua-time-limit") { _ in "5000" },
+        RedisSetting(name: "lua-time-limit") { "\($0.scriptTimeLimitMs)" },
         RedisSetting(name: "maxmemory") { _ in "0" },
         RedisSetting(name: "maxmemory-policy") { _ in "noeviction" },
         RedisSetting(name: "maxmemory-samples") { _ in "5" },
@@ -71,9 +71,13 @@ struct RedisSetting: Sendable {
         ["hash-", "hll-", "list-", "set-", "stream-", "zset-"].contains { name.hasPrefix($0) }
     }
 
+    /// Whether it says when Redis starts to reply `BUSY`, which Martlet never does.
+    private var isBusyThreshold: Bool { name == "busy-reply-threshold" || name == "lua-time-limit" }
+
     /// Whether `CONFIG SET` accepts `text`, which changes nothing: the current value in whatever
-    /// notation, or any number for an encoding setting.
+    /// notation, or any number for an encoding setting or the `BUSY` threshold.
     func accepts(_ text: String, in configuration: Configuration) -> Bool {
+        if isBusyThreshold, UInt(text) != nil { return true }
         if isEncoding, Int(text) != nil || ByteSize(0...Int.max).parse(text) != nil { return true }
         func words(_ text: String) -> [String] {
             text.split(separator: " ").map { word in

@@ -82,5 +82,21 @@ extension Setting {
             the clients that use the most are disconnected. It must be at least 'command-max' and
             'client-output-limit'.
             """),
+        Setting(
+            .clients, "script-time-limit-ms", \.scriptTimeLimitMs,
+            TimeSpan(.milliseconds, 10...600_000), default: "5000", isChangeable: true,
+            "time after which a script is aborted",
+            """
+            An aborted script writes nothing. The scripts of one MULTI block share the limit. If the
+            node that runs a script fails, the script's keys can stay locked for this long.
+            """),
+        Setting(
+            .clients, "script-memory-max", \.scriptMemoryBytesMax, ByteSize(1 << 20...1 << 30),
+            default: "128mb", isChangeable: true,
+            "memory limit for one run of a script",
+            """
+            A script whose Lua heap, garbage included, grows by more is aborted and writes nothing.
+            Running scripts also count towards 'client-memory'.
+            """),
     ]
 }

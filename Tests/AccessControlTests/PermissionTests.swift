@@ -93,7 +93,8 @@ import Testing
                 && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
         }
         let known = """
-            dbsize dcall dglobal flushall flushdb function|flush keys pubsub|channels \
+            dbsize dcall dglobal flushall flushdb function|delete function|flush function|load \
+            function|restore keys pubsub|channels \
             pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey scan
             """
         #expect(found.map(\.name).sorted().joined(separator: " ") == known)

@@ -126,7 +126,8 @@ import Testing
                 let theirs = try redis.answer(words(command))
                 // The descriptions of the newer commands are in our own words.
                 let isOwn =
-                    spec.needsCollections || spec.group == .pubsub || name == "client|unblock"
+                    spec.needsCollections || [.pubsub, .scripting].contains(spec.group)
+                    || name == "client|unblock"
                 let prose =
                     isOwn ? ["summary", "complexity", "replaced_by", "notes"] : []
                 #expect(

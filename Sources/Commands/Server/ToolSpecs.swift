@@ -101,35 +101,6 @@ enum ToolSpecs {
             tips: ["nondeterministic_output"],
             complexity: "O(1)",
             summary: "Get the UNIX time stamp of the last successful save to disk"),
-        CommandSpec(
-            "function", arity: -2, group: .scripting, since: "7.0.0",
-            flags: [],
-            categories: [.slow],
-            complexity: "Depends on subcommand.",
-            summary: "A container for function commands",
-            subcommands: [
-                CommandSpec(
-                    "function|flush", arity: -2, group: .scripting, since: "7.0.0",
-                    flags: [.write, .noscript],
-                    categories: [.write, .slow, .scripting],
-                    tips: ["request_policy:all_shards", "response_policy:all_succeeded"],
-                    complexity: "O(N) where N is the number of functions deleted",
-                    summary: "Deleting all functions"),
-                CommandSpec(
-                    "function|list", arity: -2, group: .scripting, since: "7.0.0",
-                    flags: [.noscript],
-                    categories: [.slow, .scripting],
-                    tips: ["nondeterministic_output_order"],
-                    complexity: "O(N) where N is the number of functions",
-                    summary: "List information about all the functions"),
-                CommandSpec(
-                    "function|help", arity: 2, group: .scripting, since: "7.0.0",
-                    flags: [.loading, .stale],
-                    categories: [.slow, .scripting],
-                    complexity: "O(1)",
-                    summary: "Show helpful text about the different subcommands",
-                    run: .help("FUNCTION", functionHelp)),
-            ]),
     ]
 
     /// `SAMPLES` is accepted and ignored: the size is known without sampling.
@@ -167,14 +138,6 @@ private let moduleHelp =
         Return a list of loaded modules.
     """
 
-private let functionHelp =
-    """
-    LIST [LIBRARYNAME PATTERN] [WITHCODE]
-        Return general information on all the libraries: there are none.
-    FLUSH [ASYNC|SYNC]
-        Delete all the libraries.
-    """
-
 extension CommandID {
     public static let memory = CommandID(named: "memory")
     public static let memoryStats = CommandID(named: "memory|stats")
@@ -184,6 +147,4 @@ extension CommandID {
     public static let role = CommandID(named: "role")
     public static let wait = CommandID(named: "wait")
     public static let lastSave = CommandID(named: "lastsave")
-    public static let functionFlush = CommandID(named: "function|flush")
-    public static let functionList = CommandID(named: "function|list")
 }

@@ -94,8 +94,8 @@ public enum CommandGroup: String, Sendable {
 
 /// Flags in the order in which Redis lists them.
 public struct CommandFlags: OptionSet, Sendable {
-    public let rawValue: UInt16
-    public init(rawValue: UInt16) { self.rawValue = rawValue }
+    public let rawValue: UInt32
+    public init(rawValue: UInt32) { self.rawValue = rawValue }
 
     public static let write = CommandFlags(rawValue: 1 << 0)
     public static let readonly = CommandFlags(rawValue: 1 << 1)
@@ -107,18 +107,23 @@ public struct CommandFlags: OptionSet, Sendable {
     public static let blocking = CommandFlags(rawValue: 1 << 6)
     public static let loading = CommandFlags(rawValue: 1 << 7)
     public static let stale = CommandFlags(rawValue: 1 << 8)
-    public static let fast = CommandFlags(rawValue: 1 << 9)
+    /// Redis shows it to monitors in another way. Only `COMMAND INFO` looks at it.
+    static let skipMonitor = CommandFlags(rawValue: 1 << 9)
+    public static let fast = CommandFlags(rawValue: 1 << 10)
     /// Allowed before `AUTH`.
-    public static let noAuth = CommandFlags(rawValue: 1 << 10)
-    public static let noMulti = CommandFlags(rawValue: 1 << 11)
+    public static let noAuth = CommandFlags(rawValue: 1 << 11)
+    /// It may name no key.
+    static let noMandatoryKeys = CommandFlags(rawValue: 1 << 12)
+    public static let noMulti = CommandFlags(rawValue: 1 << 13)
     /// The positions of the keys depend on other arguments.
-    public static let movableKeys = CommandFlags(rawValue: 1 << 12)
-    public static let allowBusy = CommandFlags(rawValue: 1 << 13)
-    public static let skipSlowlog = CommandFlags(rawValue: 1 << 14)
+    public static let movableKeys = CommandFlags(rawValue: 1 << 14)
+    public static let allowBusy = CommandFlags(rawValue: 1 << 15)
+    public static let skipSlowlog = CommandFlags(rawValue: 1 << 16)
 
     static let names = [
         "write", "readonly", "denyoom", "admin", "pubsub", "noscript", "blocking", "loading",
-        "stale", "fast", "no_auth", "no_multi", "movablekeys", "allow_busy", "skip_slowlog",
+        "stale", "skip_monitor", "fast", "no_auth", "no_mandatory_keys", "no_multi", "movablekeys",
+        "allow_busy", "skip_slowlog",
     ]
 }
 

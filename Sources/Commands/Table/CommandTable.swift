@@ -23,6 +23,7 @@ public enum CommandTable {
         TransactionSpecs.all,
         ToolSpecs.all,
         PubSubSpecs.all,
+        ScriptSpecs.all,
         AccessSpecs.all,
         DynamoCommands.all,
     ]

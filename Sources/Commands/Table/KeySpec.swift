@@ -47,8 +47,8 @@ public struct KeySpec: Sendable {
     }
 
     /// As many keys as the argument at `index` says, directly after it.
-    init(countAt index: Int, _ access: KeyAccess) {
-        self.init(from: index + 1, last: -1, step: 1, access)
+    init(countAt index: Int, _ access: KeyAccess, notes: String? = nil) {
+        self.init(from: index + 1, last: -1, step: 1, access, notes: notes)
         isCounted = true
     }
 

@@ -22,6 +22,11 @@ final class SharedClock: Sendable {
 
     func nowMs() -> UInt64 { ms(atNs: SystemClock.monotonicNs()) }
 
+    func nowUs() -> UInt64 {
+        let ns = Int64(SystemClock.monotonicNs()) &+ offsetNs.load(ordering: .relaxed)
+        return UInt64(clamping: ns) / 1000
+    }
+
     /// Whether it is the members' time, and not only what this node takes for it.
     var isShared: Bool { shared.load(ordering: .relaxed) }
 

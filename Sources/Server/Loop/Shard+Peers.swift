@@ -55,6 +55,11 @@ extension Shard: PeerHost {
             if let request = ChannelRequest(words: arguments) {
                 return answer(id, clients.serve(request), on: link)
             }
+            if let request = ScriptRequest(words: arguments) {
+                return clients.scripts.exchange.serve(request) { [weak self] in
+                    self?.answer(id, $0, on: link)
+                }
+            }
             return keyReader.answer(arguments) { [weak self] in self?.answer(id, $0, on: link) }
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,

@@ -397,6 +397,7 @@ public final class Node {
         services.committer.shutdown()
         services.access.audit.close()
         services.workers.shutdown()
+        services.scriptWriter.shutdown()
         services.backgroundWorkers.shutdown()
         services.ingestWorker.shutdown()
         do throws(StorageError) {

@@ -4,6 +4,8 @@ internal import MartletPlatform
 internal import MartletRESP
 
 extension NodeServices: ClientServices {
+    var clusterTimeUs: UInt64 { clock.nowUs() }
+
     func answer(_ number: UInt64, _ reply: Reply) {
         mailboxes[RequestNumber(rawValue: number).loop].send(.reply(number, reply))
     }

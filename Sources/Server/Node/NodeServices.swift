@@ -33,6 +33,8 @@ final class NodeServices: Sendable {
     let access: NodeAccess
     let slowlog = Slowlog()
     let channels = ChannelHub()
+    let scripts: ScriptStore
+    let scriptWriter = WorkerPool(name: "scripts", threads: 1, queueMax: 16_384)
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses
@@ -75,6 +77,8 @@ final class NodeServices: Sendable {
         self.storage = storage
         self.descriptors = descriptors
         self.tls = tls
+        scripts = ScriptStore(storage: storage, writer: scriptWriter, log: log)
+        scripts.load()
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts

@@ -7,6 +7,7 @@ internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletSettings
 internal import MartletStorage
+internal import Synchronization
 
 /// The sections that Redis has as well.
 extension InfoReport {
@@ -56,6 +57,8 @@ extension InfoReport {
         let used = ProcessFacts.residentBytes
         let peak = max(used, ProcessFacts.residentBytesPeak)
         let storage = services.storage.statistics
+        let scripts = services.scripts.scripts.withLock { (count: $0.count, size: $0.size) }
+        let catalog = services.scripts.functions.withLock { $0 }
         return [
             ("used_memory", "\(used)"),
             ("used_memory_human", Self.human(used)),
@@ -66,6 +69,11 @@ extension InfoReport {
             ("used_memory_dataset", "\(total.cacheBytes)"),
             ("total_system_memory", "\(HostFacts.memoryBytes)"),
             ("total_system_memory_human", Self.human(HostFacts.memoryBytes)),
+            ("used_memory_lua", "\(total.scriptBytes)"),
+            ("used_memory_scripts", "\(scripts.size)"),
+            ("number_of_cached_scripts", "\(scripts.count)"),
+            ("number_of_functions", "\(catalog.functionCount)"),
+            ("number_of_libraries", "\(catalog.libraries.count)"),
             ("maxmemory", "0"),
             ("maxmemory_human", "0B"),
             ("maxmemory_policy", "noeviction"),

@@ -103,6 +103,17 @@ struct NodeMetrics {
             .gauge(
                 "martlet_subscribed_clients", "Clients with pub/sub subscriptions.",
                 Double(total.subscribers)),
+            .gauge(
+                "martlet_running_scripts", "Scripts and functions that are running.",
+                Double(total.runningScripts)),
+            .total(
+                "martlet_script_runs_total",
+                "Runs of scripts and functions, including restarts after a lock conflict.",
+                total.scriptRuns),
+            .total(
+                "martlet_script_aborts_total",
+                "Scripts and functions aborted by a limit, a kill or a closed connection.",
+                total.scriptAborts),
             .total(
                 "martlet_client_connections_total", "Client connections accepted.",
                 clients.receivedCount),

@@ -25,6 +25,10 @@ struct ShardFigures: Sendable {
     var outputBytesMax = 0
     var blockedClients = 0
     var subscribers = 0
+    var runningScripts = 0
+    var scriptBytes = 0
+    var scriptRuns: UInt64 = 0
+    var scriptAborts: UInt64 = 0
     var keys = KeyCount.none
     /// Members that this loop is connected to.
     var peersConnected = 0
@@ -54,6 +58,9 @@ struct ShardFigures: Sendable {
             if session.blocked?.hasWaited == true { blockedClients += 1 }
             if !session.subscriptions.isEmpty { subscribers += 1 }
         }
+        let scripts = shard.clients.scripts
+        (runningScripts, scriptBytes) = (scripts.runningCount, scripts.footprint)
+        (scriptRuns, scriptAborts) = (scripts.runCount, scripts.abortCount)
         keys = shard.keyCount
         consensus = shard.control?.consensus
         peersConnected = shard.topology.members.count { shard.peers.isReady($0.number) }
@@ -83,6 +90,10 @@ struct ShardFigures: Sendable {
         inputBytesMax = max(inputBytesMax, other.inputBytesMax)
         outputBytesMax = max(outputBytesMax, other.outputBytesMax)
         blockedClients += other.blockedClients
+        runningScripts += other.runningScripts
+        scriptBytes += other.scriptBytes
+        scriptRuns += other.scriptRuns
+        scriptAborts += other.scriptAborts
         subscribers += other.subscribers
         keys.add(other.keys)
         peersConnected = max(peersConnected, other.peersConnected)

@@ -11,6 +11,8 @@ struct AtomicBlock {
     struct Part {
         var places: [Int] = []
         var items: [CommandList.Item] = []
+        /// Each takes the place of the item at its index when the transaction starts.
+        var scripts: [(index: Int, call: ScriptCall)] = []
         var keys: Set<TransactionKey> = []
         var mayWrite = false
     }
@@ -24,6 +26,7 @@ struct AtomicBlock {
     private(set) var steps: [Step] = []
     /// Of all parts.
     private(set) var keys: Set<TransactionKey> = []
+    private(set) var hasScripts = false
 
     /// Nil if some command cannot run in a transaction, or there are too many keys.
     init?(_ commands: [QueuedTransaction.Command], in initial: Database, keysMax: Int) {
@@ -31,7 +34,7 @@ struct AtomicBlock {
         for (place, command) in commands.enumerated() {
             guard command.consistency == nil else { return nil }
             let invocation = Invocation.interpret(arguments: command.words)
-            if case .session(let id, _) = invocation {
+            if case .session(let id, _) = invocation, !id.runsScript {
                 later.append(place)
                 if id == .select {
                     database = (try? Database(argument: command.words[1])) ?? database
@@ -40,7 +43,17 @@ struct AtomicBlock {
                 }
                 continue
             }
-            guard let item = Self.item(invocation, command.id, in: database) else { return nil }
+            var item = Self.item(invocation, command.id, in: database)
+            if case .session(let id, let words) = invocation {
+                do throws(ScriptFailure) {
+                    let call = try ScriptCall(id, words, in: database)
+                    part.scripts.append((part.items.count, call))
+                    (item, hasScripts) = (.failure(.null), true)
+                } catch {
+                    item = .failure(error.reply)
+                }
+            }
+            guard let item else { return nil }
             let named = CommandTable.keys(in: command.words).map {
                 TransactionKey($0, in: database)
             }
@@ -72,5 +85,5 @@ struct AtomicBlock {
 }
 
 extension CommandID {
-    fileprivate var isReadOnly: Bool { CommandTable.spec(self).flags.contains(.readonly) }
+    var isReadOnly: Bool { CommandTable.spec(self).flags.contains(.readonly) }
 }

@@ -49,6 +49,7 @@ final class ClientDesk {
     let longCommands = LongCommands()
     let turns = Turns()
     let pause = ClientPause()
+    private(set) lazy var scripts = ScriptDesk(self)
     /// The node is shutting down: see `SessionDrain`.
     var isDraining = false
     private var lastSlotMap: SlotMap?
@@ -125,6 +126,7 @@ final class ClientDesk {
     func secondPassed() {
         slowlogBudget = Self.slowlogEntriesPerSecond
         sessions.secondPassed()
+        scripts.secondPassed()
         if index == 0 { node.access.audit.tick() }
         statistics.secondPassed(commands: latencies.count)
     }

@@ -72,6 +72,9 @@ protocol ClientServices: AnyObject, Sendable {
     var access: NodeAccess { get }
     var slowlog: Slowlog { get }
     var channels: ChannelHub { get }
+    var scripts: ScriptStore { get }
+    /// The members' common clock, in microseconds.
+    var clusterTimeUs: UInt64 { get }
     var tls: NodeTLS { get }
     var addresses: PeerAddresses { get }
     /// For work that blocks.

@@ -21,11 +21,11 @@ final class ClientPause {
 
     /// Whether a command has to wait. What ends the pause must not.
     ///
-    /// - Parameter hasWrites: whether an `EXEC` would write.
+    /// - Parameter hasWrites: whether an `EXEC` or a script may write.
     func holds(_ command: CommandID, hasWrites: Bool) -> Bool {
         guard isOn, command != .clientUnpause else { return false }
-        return kind == .all || command == .exec && hasWrites || command.publishes
-            || CommandTable.spec(command).flags.contains(.write)
+        return kind == .all || hasWrites && (command == .exec || command.runsScript)
+            || command.publishes || CommandTable.spec(command).flags.contains(.write)
     }
 
     func add(_ session: ClientSession) { waiting.append(session) }

@@ -80,26 +80,28 @@ extension ClientSession {
     /// Bytes of them: settings, patterns and the like are looked at on the loop.
     private static let argumentBytesMax = 64 << 10
 
+    static func refusalBySize(of arguments: [[UInt8]], _ id: CommandID) -> Reply? {
+        // Each may cost as much as a small command. Some are given another command, or have a bound
+        // of their own.
+        guard ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id), !id.runsScript,
+            CommandTable.spec(id).channels == nil
+        else { return nil }
+        guard arguments.count <= argumentsMax else {
+            return .error("ERR this command takes at most \(argumentsMax - 1) arguments")
+        }
+        let isLong = arguments.reduce(0) { $0 + $1.count } > argumentBytesMax
+        guard isLong, ![.echo, .ping, .scriptLoad, .functionLoad, .functionRestore].contains(id)
+        else { return nil }
+        return .error("ERR this command takes at most \(argumentBytesMax) bytes")
+    }
+
     private func run(_ id: CommandID, _ arguments: [[UInt8]]) {
         // Also within `EXEC`: what is shown of a command depends on which it is.
         pending.command = id
         input.arguments = arguments
         defer { input.arguments = [] }
         audit(id, arguments)
-        // Each may cost as much as a small command. Some are given another command, or have a bound
-        // of their own.
-        let hasBound =
-            ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id)
-            && CommandTable.spec(id).channels == nil
-        guard !hasBound || arguments.count <= Self.argumentsMax else {
-            return answer(
-                .error("ERR this command takes at most \(Self.argumentsMax - 1) arguments"))
-        }
-        let isLong = arguments.reduce(0) { $0 + $1.count } > Self.argumentBytesMax
-        guard !hasBound || !isLong || id == .echo || id == .ping else {
-            return answer(
-                .error("ERR this command takes at most \(Self.argumentBytesMax) bytes"))
-        }
+        if let refusal = Self.refusalBySize(of: arguments, id) { return answer(refusal) }
         if id == .command { options.slotMap.isRouting = true }
         if let reply = CommandTable.reply(to: id, arguments) { return answer(reply) }
         SessionCommands.carryOut(id, arguments, for: self)

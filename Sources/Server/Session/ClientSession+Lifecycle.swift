@@ -65,6 +65,7 @@ extension ClientSession {
         }
         orphanedPlans += pending.plans.filter { $0.plan.outlivesClient }
         pending.abandon()
+        script?.checkLimits()
         output.discard()
         desk.removeMonitor(self)
         transaction.forget(desk.node)

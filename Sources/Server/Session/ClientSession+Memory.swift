@@ -66,7 +66,7 @@ extension ClientSession {
         let inFlight = pending.bytes / Self.memoryGranularity * Self.memoryGranularity
         let inputBytes =
             input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
-            + subscriptions.bytes
+            + subscriptions.bytes + scriptBytes
         clients.note(info, inputBytes: inputBytes, outputBytes: unreadBytes)
         if clients.bufferedBytes > desk.configuration.clientMemoryBytesMax {
             desk.relieveClients()

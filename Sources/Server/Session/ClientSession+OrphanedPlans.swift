@@ -20,10 +20,12 @@ extension ClientSession {
         case .requests(let requests):
             progress.beginStage(requests, firstSequence: pending.takeSequences(requests.count))
             beginPart(of: progress)
-        case .later: desk.longCommands.rest(self, progress, nil)
+        case .later: rest(progress, nil)
         case .finished(let reply):
             orphanedPlans.removeAll { $0 === progress }
             if let aftermath = progress.plan.aftermath { host.note(aftermath) }
+            // A script's error is its own, or says that it was aborted.
+            if let script { return script.finish(reply) {} }
             guard let error = reply.errorLine, error.outcome != .notDone else { return }
             desk.node.log.warn(
                 "a multi-key write failed after its client had disconnected",

@@ -44,6 +44,8 @@ final class ClientSession {
     var subscriptions = SessionSubscriptions()
     /// The last of the pending commands, if that may wait for an element.
     var blocked: BlockedCommand?
+    /// Set while the session's one plan is a transaction with scripts.
+    var script: ScriptTransaction?
     /// Plans that are being finished although the client has gone.
     var orphanedPlans: [PendingReplies.PlanProgress] = []
 
@@ -193,7 +195,9 @@ final class ClientSession {
             return
         }
         let writes = transaction.queued?.hasWrites ?? false
-        if desk.pause.isOn, let command, desk.pause.holds(command, hasWrites: writes) {
+        if desk.pause.isOn, let command,
+            desk.pause.holds(command, hasWrites: writes || runsWritingScript(invocation))
+        {
             return waitForPause(command, invocation)
         }
         perform(invocation)
@@ -275,8 +279,13 @@ final class ClientSession {
         case .finished(let reply):
             if let aftermath = progress.plan.aftermath { host.note(aftermath) }
             if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
-            complete(command, reply)
-        case .later: desk.longCommands.rest(self, progress, command)
+            guard let script else { return complete(command, reply) }
+            script.finish(reply) { [self] in
+                // The client may have gone while the script's messages were published.
+                orphanedPlans.removeAll { $0 === progress }
+                complete(command, reply)
+            }
+        case .later: rest(progress, command)
         case .requests(let requests):
             // A transaction may have any number of stages, and keeps none of their replies.
             if progress.plan.isTransaction { pending.forgetReplies(of: progress) }
@@ -284,5 +293,12 @@ final class ClientSession {
             progress.beginStage(requests, firstSequence: first)
             beginPart(of: progress)
         }
+        if script != nil, !state.isGone { updateMemoryUsage() }
+    }
+
+    /// Lets a plan go on later.
+    func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
+        guard let script else { return desk.longCommands.rest(self, progress, command) }
+        script.rest(progress, command)
     }
 }

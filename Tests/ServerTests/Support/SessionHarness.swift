@@ -177,6 +177,8 @@ private final class SessionServices: ClientServices {
     let access: NodeAccess
     let slowlog = Slowlog()
     let channels = ChannelHub()
+    let scripts: ScriptStore
+    let clusterTimeUs: UInt64 = 1
     let tls: NodeTLS
     let addresses = PeerAddresses(
         own: NodeNumber(rawValue: 1), at: SessionServices.ownAddresses, seeds: [])
@@ -187,6 +189,7 @@ private final class SessionServices: ClientServices {
 
     init(now: Now) throws {
         startedAt = now
+        scripts = ScriptStore(storage: nil, writer: workers, log: log)
         access = try NodeAccess(configuration, log)
         tls = try NodeTLS(configuration, peerHost: "a", log)
     }

@@ -46,12 +46,16 @@ public enum Salvage {
         guard let own else { return found }
         switch key {
         case NodeFactKey.epochCeiling, NodeFactKey.trustHorizon, NodeFactKey.life,
-            NodeFactKey.uncleanStarts, NodeFactKey.flushBegun, NodeFactKey.formatVersion:
+            NodeFactKey.uncleanStarts, NodeFactKey.flushBegun, NodeFactKey.formatVersion,
+            NodeFactKey.scriptFlush, NodeFactKey.functions:
             return own.lexicographicallyPrecedes(found) ? found : own
         case NodeFactKey.topology: return later(own, found, Topology.init(from:)) { $0.epoch }
         case NodeFactKey.raftBallot: return later(own, found, Ballot.init(from:)) { $0.term }
         case NodeFactKey.raftSnapshot:
             return later(own, found, RaftSnapshot.init(from:)) { $0.position.index }
+        // It begins with its timestamp.
+        case _ where key.starts(with: NodeFactKey.script(sha: "")):
+            return own.lexicographicallyPrecedes(found) ? found : own
         // An old one would say that the last flush was not finished.
         case _ where key.starts(with: FlushMark.keysStart):
             let stamps = [own, found].map { (try? FlushMark(key: key, value: $0))?.stamp ?? 0 }

@@ -39,14 +39,20 @@ extension ClientDesk {
     }
 
     /// Shows a command to the monitors of all loops.
-    func publish(_ arguments: some RequestArguments, of session: ClientSession) {
+    ///
+    /// - Parameter scriptDatabase: set if the session's script has called the command.
+    func publish(
+        _ arguments: some RequestArguments, of session: ClientSession,
+        byScriptIn scriptDatabase: Database? = nil
+    ) {
         // A client of a Unix domain socket has the socket's path and port 0.
         let peer = session.stream.peer
         let client = peer.port == 0 ? "unix:\(peer.host)" : session.info.address
         guard
             let event = MonitorEvent(
-                arguments, by: session.user, client: client,
-                database: session.options.database.index, wallUs: SystemClock.wallUs())
+                arguments, by: session.user, client: scriptDatabase == nil ? client : "lua",
+                database: (scriptDatabase ?? session.options.database).index,
+                wallUs: SystemClock.wallUs())
         else { return }
         for loop in node.access.monitors.publish(event) {
             node.onDesk(loop) { $0.feedMonitors() }

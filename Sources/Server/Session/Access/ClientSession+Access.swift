@@ -111,7 +111,11 @@ extension ClientSession {
     // MARK: ACL LOG and the audit log
 
     func note(_ denial: Denial, isInTransaction: Bool) {
-        log(DenialLog.Event(denial, of: user, isInTransaction: isInTransaction))
+        note(denial, in: isInTransaction ? .transaction : .topLevel)
+    }
+
+    func note(_ denial: Denial, in context: DenialLog.Context) {
+        log(DenialLog.Event(denial, of: user, in: context))
         desk.node.access.audit.record(
             .denied, user: user.name, client: info.address,
             ["reason": .text(denial.reason), "object": .bytes(denial.object)])

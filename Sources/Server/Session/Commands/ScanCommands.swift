@@ -15,6 +15,23 @@ internal import MartletSettings
 /// only keys that the user may read.
 struct ScanCommands: CommandHandler {
     let session: ClientSession
+    private let database: Database
+    /// Takes the reply instead of the client, if a script has called the command.
+    private let done: ((Reply) -> Void)?
+
+    init(session: ClientSession) { self.init(session: session, in: session.options.database) }
+
+    init(session: ClientSession, in database: Database, done: ((Reply) -> Void)? = nil) {
+        (self.session, self.database, self.done) = (session, database, done)
+    }
+
+    private func answer(_ reply: Reply) { (done ?? session.answer)(reply) }
+
+    private func deferReply() -> UInt32 { done == nil ? session.deferReply() : 0 }
+
+    private func complete(_ sequence: UInt32, _ reply: Reply) {
+        if let done { done(reply) } else { session.complete(sequence, reply) }
+    }
 
     static let handlers: Handlers = [
         .scan: { $0.run(.scan, $1, $0.desk.slotMap()) },
@@ -44,7 +61,7 @@ struct ScanCommands: CommandHandler {
     }
 
     /// - Parameter map: nil to cover all slots.
-    private func run(_ id: CommandID, _ arguments: [[UInt8]], _ map: SlotMap?) {
+    func run(_ id: CommandID, _ arguments: [[UInt8]], _ map: SlotMap?) {
         if id == .scan { return scan(arguments, map) }
         if id == .randomKey { return pickRandomKey(map) }
         guard !isStale(map, beginsScan: false) else { return answer(Self.staleMap) }
@@ -109,7 +126,7 @@ struct ScanCommands: CommandHandler {
 
     private func begin(_ id: CommandID, _ walk: KeyWalk, within runs: [ClosedRange<Position>]?) {
         var walk = walk
-        walk.select(session.options.database)
+        walk.select(database)
         carryOut(walk.first, of: Walking(walk, runs, session.user.keyFilter(for: id), deferReply()))
     }
 
@@ -136,7 +153,7 @@ struct ScanCommands: CommandHandler {
     /// count until they are swept up.
     private func countKeys(isGlobal: Bool) {
         let sequence = deferReply()
-        let (reader, database) = (desk.host.keyReader, session.options.database)
+        let reader = desk.host.keyReader
         reader.count(isGlobal: isGlobal) {
             let keys = reader.estimate($0, in: database, isGlobal: isGlobal)
             complete(sequence, .integer(Int64(keys.live)))

@@ -6,7 +6,7 @@ internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings
 
-/// What tools ask of every Redis: the answers of a server that has no modules or functions.
+/// What tools ask of every Redis: the answers of a server that has no modules.
 struct ToolCommands: CommandHandler {
     let session: ClientSession
 
@@ -25,8 +25,6 @@ struct ToolCommands: CommandHandler {
         .lastSave: { group, _ in
             group.answer(.integer(Int64(group.desk.node.startedAt.wallMs / 1000)))
         },
-        .functionFlush: { $0.flushFunctions($1) },
-        .functionList: { $0.listFunctions($1) },
     ]
 
     // MARK: MEMORY
@@ -45,28 +43,5 @@ struct ToolCommands: CommandHandler {
         else { return answer(.error("ERR value is not an integer or out of range")) }
         guard timeoutMs >= 0 else { return answer(.error("ERR timeout is negative")) }
         answer(.integer(Int64(desk.rules.replicasOfWrites(consistency) - 1)))
-    }
-
-    // MARK: FUNCTION
-
-    private func flushFunctions(_ arguments: [[UInt8]]) {
-        switch (arguments.count, Keyword(arguments[arguments.count - 1])) {
-        case (2, _), (3, "sync"), (3, "async"): answer(.ok)
-        default: answer(.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
-        }
-    }
-
-    private func listFunctions(_ arguments: [[UInt8]]) {
-        var index = 2
-        while index < arguments.count {
-            switch Keyword(arguments[index]) {
-            case "withcode": index += 1
-            case "libraryname" where index + 1 < arguments.count: index += 2
-            default:
-                let shown = String(decoding: arguments[index].prefix(128), as: UTF8.self)
-                return answer(.error("ERR Unknown argument \(shown)"))
-            }
-        }
-        answer(.array([]))
     }
 }

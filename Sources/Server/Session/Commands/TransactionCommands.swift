@@ -71,7 +71,9 @@ struct TransactionCommands: CommandHandler {
             refuseQueued(.error("ERR Command not allowed inside a transaction"))
             return true
         }
-        let isWrite = command.map { CommandTable.spec($0).flags.contains(.write) } ?? false
+        let isWrite =
+            command.map { CommandTable.spec($0).flags.contains(.write) } ?? false
+            || command?.runsScript == true && command?.isReadOnly == false
         let reply = state.queued?.append(
             queued(invocation), isWrite: isWrite, sizeMax: desk.configuration.commandBytesMax)
         answer(reply ?? .ok)
@@ -92,6 +94,8 @@ struct TransactionCommands: CommandHandler {
             consistency = request.consistency
         // A transaction orders its locks within one database, and could deadlock across two.
         case .plan(let plan) where plan.namedDatabase != nil: break
+        // A script is a transaction of its own.
+        case .session(let id, _) where id.runsScript: break
         case .plan, .session, .failure:
             if CommandUse.readsUnnamedKeys(ArgumentList(words)) { break }
             let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
@@ -190,7 +194,7 @@ struct TransactionCommands: CommandHandler {
             commands.count <= Self.atomicCommandsMax,
             let block = AtomicBlock(
                 commands, in: session.options.database, keysMax: ClientSession.atomicKeysMax),
-            session.areOrdered(block.keys + watched)
+            block.hasScripts || session.areOrdered(block.keys + watched)
         else { return nil }
         return block
     }
@@ -202,9 +206,12 @@ struct TransactionCommands: CommandHandler {
         _ part: AtomicBlock.Part, watches: [(key: TransactionKey, version: Int64)] = [],
         _ expected: TransactionExecution.Expected
     ) {
+        state.execution?.expect(expected)
+        guard part.scripts.isEmpty else {
+            return session.start(session.plan(withScripts: part, watches: watches), .none, bytes: 0)
+        }
         var options = session.transactionOptions(for: part.keys + watches.map(\.key))
         (options.mayWrite, options.mayRunUnprotected) = (part.mayWrite, true)
-        state.execution?.expect(expected)
         let plan = MultiKeyPlan(transaction: CommandList(part.items, watches: watches), options)
         session.start(plan, .none, bytes: 0)
     }

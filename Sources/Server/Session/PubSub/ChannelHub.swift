@@ -56,12 +56,7 @@ final class ChannelHub: Sendable {
     /// Returns the number of receivers, and the loops whose inbox was empty: they have to be told
     /// to `take` it.
     func publish(_ message: ChannelMessage) -> (receivers: Int, loops: [Int]) {
-        var matching = [message.channel]
-        if message.channel.kind == .channel {
-            // Not under the lock: there may be many.
-            for (pattern, glob) in state.withLock({ $0.patterns })
-            where glob.matches(message.channel.name) { matching.append(pattern) }
-        }
+        let matching = subscriptions(matching: message.channel)
         return state.withLock { state in
             var (receivers, idle) = (0, [Int]())
             for subscription in matching {
@@ -73,6 +68,21 @@ final class ChannelHub: Sendable {
             }
             return (receivers, idle)
         }
+    }
+
+    /// How many would receive a message.
+    func receiverCount(of channel: Subscription) -> Int {
+        subscriptions(matching: channel).reduce(0) { $0 + subscriberCount(of: $1) }
+    }
+
+    private func subscriptions(matching channel: Subscription) -> [Subscription] {
+        var matching = [channel]
+        if channel.kind == .channel {
+            // Not under the lock: there may be many.
+            for (pattern, glob) in state.withLock({ $0.patterns })
+            where glob.matches(channel.name) { matching.append(pattern) }
+        }
+        return matching
     }
 
     func take(_ loop: Int) -> Inbox? { state.withLock { $0.inboxes.removeValue(forKey: loop) } }
