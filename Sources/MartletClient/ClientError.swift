@@ -89,6 +89,8 @@ extension ClientError.Code {
     public static let noPermission = Self(rawValue: "NOPERM")
     /// The key holds another data type than the command works on.
     public static let wrongType = Self(rawValue: "WRONGTYPE")
+    /// No node has the script with that SHA-1.
+    public static let noScript = Self(rawValue: "NOSCRIPT")
     /// The command, or one of its arguments, is wrong.
     public static let invalid = Self(rawValue: "ERR")
 

@@ -11,6 +11,11 @@ enum CommandShape {
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
+        "script",
+    ]
+
+    private static let scripts: Set<Keyword> = [
+        "eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro",
     ]
 
     /// The first key of the command; nil if it has none.
@@ -24,6 +29,8 @@ enum CommandShape {
             return words.count > 2 ? words[2] : nil
         case "blmpop", "bzmpop": return words.count > 3 ? words[3] : nil
         case "xread", "xreadgroup": return streamRead(words).key
+        case _ where scripts.contains(keyword):
+            return words.count > 3 && Int(storedBytes: words[2]) != 0 ? words[3] : nil
         case "memory": return words.count > 2 && Keyword(words[1]) == "usage" ? words[2] : nil
         default: return keyless.contains(keyword) ? nil : words[1]
         }
@@ -55,7 +62,7 @@ enum CommandShape {
         switch keyword {
         case "del", "exists", "mget", "pfcount", "touch", "unlink": return words.count > 2
         case "mset", "msetnx": return words.count > 3
-        case _ where blocking.contains(keyword): return true
+        case _ where blocking.contains(keyword) || scripts.contains(keyword): return true
         // `GEORADIUSBYMEMBER` is too long for a keyword.
         default: return multiKey.contains(keyword) || Keyword(Array(name.prefix(9))) == "georadius"
         }
@@ -84,7 +91,7 @@ enum CommandShape {
             "dexport", "dcall", "dglobal", "keys", "scan":
             return 1
         case "set": return words.dropFirst(3).contains { Keyword($0) == "get" } ? 1 : 0
-        default: return returningElements.contains(keyword) ? 1 : 0
+        default: return returningElements.contains(keyword) || scripts.contains(keyword) ? 1 : 0
         }
     }
 
