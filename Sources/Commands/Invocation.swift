@@ -36,9 +36,12 @@ public enum Invocation: Sendable {
     }
 
     /// Reads a command that a client's script calls. There must be at least one argument.
-    public static func interpret(ofClient arguments: ArgumentList) -> Invocation {
+    public static func interpret(ofScript arguments: ArgumentList) -> Invocation {
         var command: CommandID?
-        return interpret(arguments, CommandTable.clientIndex, command: &command)
+        let invocation = interpret(arguments, CommandTable.clientIndex, command: &command)
+        guard case .plan(var plan) = invocation else { return invocation }
+        plan.adaptToScript()
+        return .plan(plan)
     }
 
     static func interpret(

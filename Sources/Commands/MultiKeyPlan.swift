@@ -131,6 +131,13 @@ public struct MultiKeyPlan: Sendable {
         command = blocking
     }
 
+    /// Call before the first step of a command that a script has called.
+    mutating func adaptToScript() {
+        guard var sort = command as? SortPlan else { return }
+        sort.isInScript = true
+        command = sort
+    }
+
     /// Call before the first step, unless the connection is in database 0.
     public mutating func select(_ database: Database) { command.select(database) }
 

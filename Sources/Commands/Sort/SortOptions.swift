@@ -65,8 +65,9 @@ struct SortOptions: Sendable {
     }
 
     /// A set has no order of its own, so it is stored alphabetically even if `BY` says not to sort.
-    mutating func adaptToSet() {
-        guard !sorts, destination != nil else { return }
+    /// A script gets it in that order too.
+    mutating func adaptToSet(isInScript: Bool) {
+        guard !sorts, destination != nil || isInScript else { return }
         (sorts, isAlphabetic, weights) = (true, true, .element)
     }
 }

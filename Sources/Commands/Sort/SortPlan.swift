@@ -5,6 +5,7 @@ internal import MartletRESP
 struct SortPlan: MultiKeyCommand {
     private enum Stage: Sendable { case new, reading, weighing, sorting, fetching, storing }
 
+    var isInScript = false
     private var options: SortOptions
     private var stage = Stage.new
     private var reader: ValueReader
@@ -61,7 +62,7 @@ struct SortPlan: MultiKeyCommand {
         case .set(let members):
             elements = members
             isReversed = false
-            options.adaptToSet()
+            options.adaptToSet(isInScript: isInScript)
         case .string, .hash, .stream: throw .wrongType
         }
         guard options.sorts else {

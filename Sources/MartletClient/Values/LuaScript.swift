@@ -5,8 +5,8 @@ public struct LuaScript: Sendable, Hashable {
     public let sha: String
     public let isReadOnly: Bool
 
-    /// - Parameter isReadOnly: if true the script cannot write, shares its locks with other readers,
-    ///   and is sent again when a reply does not come.
+    /// - Parameter isReadOnly: if true the script cannot write, and is sent again when a reply does
+    ///   not come.
     public init(_ source: String, isReadOnly: Bool = false) {
         self.source = source
         self.isReadOnly = isReadOnly

@@ -70,6 +70,7 @@ extension InfoReport {
             ("total_system_memory", "\(HostFacts.memoryBytes)"),
             ("total_system_memory_human", Self.human(HostFacts.memoryBytes)),
             ("used_memory_lua", "\(total.scriptBytes)"),
+            ("used_memory_vm_total", "\(total.scriptBytes + total.idleLuaBytes)"),
             ("used_memory_scripts", "\(scripts.size)"),
             ("number_of_cached_scripts", "\(scripts.count)"),
             ("number_of_functions", "\(catalog.functionCount)"),

@@ -1,6 +1,7 @@
 internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletMembership
+internal import MartletScripting
 
 /// What one shard has counted, taken on its loop to be added up elsewhere.
 struct ShardFigures: Sendable {
@@ -26,7 +27,9 @@ struct ShardFigures: Sendable {
     var blockedClients = 0
     var subscribers = 0
     var runningScripts = 0
+    /// Of running scripts, and of the Lua states that are kept for later ones.
     var scriptBytes = 0
+    var idleLuaBytes = 0
     var scriptRuns: UInt64 = 0
     var scriptAborts: UInt64 = 0
     var keys = KeyCount.none
@@ -60,6 +63,7 @@ struct ShardFigures: Sendable {
         }
         let scripts = shard.clients.scripts
         (runningScripts, scriptBytes) = (scripts.runningCount, scripts.footprint)
+        idleLuaBytes = scripts.engine.idleFootprint
         (scriptRuns, scriptAborts) = (scripts.runCount, scripts.abortCount)
         keys = shard.keyCount
         consensus = shard.control?.consensus
@@ -92,6 +96,7 @@ struct ShardFigures: Sendable {
         blockedClients += other.blockedClients
         runningScripts += other.runningScripts
         scriptBytes += other.scriptBytes
+        idleLuaBytes += other.idleLuaBytes
         scriptRuns += other.scriptRuns
         scriptAborts += other.scriptAborts
         subscribers += other.subscribers

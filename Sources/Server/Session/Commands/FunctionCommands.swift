@@ -70,7 +70,7 @@ struct FunctionCommands: CommandHandler {
             let library = try desk.scripts.load(library: code)
             change(session.deferReply(bytes: code.count), success: .bulk(library.name)) {
                 catalog, nowUs throws(ScriptFailure) in
-                let policy: FunctionCatalog.Policy = options.isEmpty ? .append : .replace
+                let policy: FunctionCatalog.Policy = options.isEmpty ? .add : .replace
                 return try catalog.loading([library], policy, nowUs: nowUs)
             }
         } catch {
@@ -90,7 +90,11 @@ struct FunctionCommands: CommandHandler {
             return answer(.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
         }
         guard desk.hasCollections else { return answer(.ok) }
-        restore([], after: [], .flush, deferReply())
+        let sequence = deferReply()
+        // In Redis no function is running when a flush returns.
+        desk.scripts.exchange.broadcast(.kill(functions: true)) { _ in
+            restore([], after: [], .flush, sequence)
+        }
     }
 
     private func restore(_ arguments: [[UInt8]]) {

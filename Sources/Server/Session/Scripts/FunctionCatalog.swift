@@ -88,7 +88,10 @@ struct FunctionCatalog {
     // MARK: Changes
 
     /// What happens to the libraries that exist when others are loaded.
-    enum Policy { case append, replace, flush }
+    enum Policy {
+        /// `add` is `append` for `FUNCTION LOAD`, whose error text differs.
+        case add, append, replace, flush
+    }
 
     /// The change that loads `added`. With `.flush` and no libraries it is `FUNCTION FLUSH`.
     func loading(_ added: [Library], _ policy: Policy, nowUs: UInt64) throws(ScriptFailure)
@@ -99,9 +102,9 @@ struct FunctionCatalog {
         if policy == .flush { change.flushStamp = stamp - 1 }
         var kept = policy == .flush ? [] : libraries
         for library in added {
-            let exists = policy == .append && kept.contains { $0.name == library.name }
+            let exists = policy != .replace && kept.contains { $0.name == library.name }
             guard !exists, change.entries[library.name] == nil else {
-                let shown = added.count == 1 ? "'\(library.name)'" : library.name
+                let shown = policy == .add ? "'\(library.name)'" : library.name
                 throw ScriptFailure("ERR Library \(shown) already exists")
             }
             change.entries[library.name] = Entry(

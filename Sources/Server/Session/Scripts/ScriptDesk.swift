@@ -47,7 +47,7 @@ final class ScriptDesk {
     }
 
     var runningCount: Int { running.count }
-    var footprint: Int { running.values.reduce(engine.idleFootprint) { $0 + $1.footprint } }
+    var footprint: Int { running.values.reduce(0) { $0 + $1.footprint } }
 
     // MARK: Code
 

@@ -110,7 +110,7 @@ final class ScriptExchange {
         }
     }
 
-    /// Merges the functions and flushes of all reachable members, and then sends them what they lack.
+    /// Merges the functions and flushes of all reachable members, and sends them what they lack.
     func synchronize(done: @escaping () -> Void) {
         let own = summary
         ask(.compare(flushStamp: own.flushStamp, digest: own.digest)) { [self] replies in

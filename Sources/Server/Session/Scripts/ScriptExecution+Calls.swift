@@ -25,7 +25,7 @@ extension ScriptExecution {
         }
         if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
         current = (spec.id, desk.loop.now.monotonicNs)
-        let invocation = Invocation.interpret(ofClient: arguments)
+        let invocation = Invocation.interpret(ofScript: arguments)
         switch invocation {
         case .failure(let error): return .reply(error)
         case .session(let id, _): return effect(ofKeyless: id, words)

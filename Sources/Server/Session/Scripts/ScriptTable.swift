@@ -2,7 +2,8 @@ internal import MartletEssentials
 internal import MartletScripting
 
 /// The scripts of a node, by SHA-1: those of `SCRIPT LOAD`, which are also on its disk, and those
-/// that were only seen in an `EVAL`. Each kind has its own bounds, and drops the least recently used.
+/// that were only seen in an `EVAL`. Each kind has its own bounds, and drops the least recently
+/// used.
 ///
 /// Timestamps are microseconds of the cluster clock.
 ///
