@@ -32,6 +32,7 @@ equal(b.get_many(["many:1", "many:99", "absent"]), {"many:1": 1, "many:99": 99})
 equal(a.delete_many(["many:0", "many:1", "absent"]), 2)
 equal(b.get_many(["many:0", "many:1"]), {})
 
+# django-redis counts with a script.
 true(a.set("count", 1), "set")
 equal(b.incr("count"), 2)
 equal(a.incr("count", 10), 12)
