@@ -214,7 +214,7 @@ struct HealingCluster {
         case .answer(let link, let message, _):
             send(message, to: NodeNumber(rawValue: UInt16(link.rawValue)), by: nil, from: index)
         case .bulk, .write, .reply, .heldBack, .waitNotice, .recoverTransaction, .requestSync,
-            .hintNotice, .describe,
+            .hintNotice, .describe, .keyChanged,
             .horizonMoved,
             .peerTimedOut:
             break

@@ -33,6 +33,8 @@ extension NodeLoop {
         case .heldBack: break
         case .waitNotice(let notice): cluster.observer?(.waitNotice(notice))
         case .recoverTransaction(let id): state.janitor.recoverForLocks(id)
+        // No simulated node turns the feed on.
+        case .keyChanged: break
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -106,7 +108,7 @@ extension NodeLoop {
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction:
+            .heldBack, .waitNotice, .recoverTransaction, .keyChanged:
             break
         }
     }

@@ -46,7 +46,7 @@ struct Registrations: Sendable {
                 sinceMs: context.now.wallMs)
             var entry = Entry(
                 name: name, message: message, sequence: lastSequence,
-                home: Self.home(of: name.key, &context),
+                home: context.home(of: name.key),
                 dueNs: WaitTiming.end(of: WaitTiming.joinNs, context.now))
             if entry.home == nil { finishJoin(&entry, mayTry: true, &context) }
             send(.join, entry, &mail)
@@ -89,7 +89,7 @@ struct Registrations: Sendable {
     mutating func tick(_ mail: inout FIFO<WaitEnvelope>, _ context: inout ShardContext) {
         if injected(.waitsAtFormerHome) { isRoutingChanged = false }
         if exchange(&isRoutingChanged, with: false) {
-            for entry in all where Self.home(of: entry.name.key, &context) != entry.home {
+            for entry in all where context.home(of: entry.name.key) != entry.home {
                 entries[entry.name] = renewed(entry, &mail, &context)
             }
         }
@@ -111,19 +111,12 @@ struct Registrations: Sendable {
         _ entry: Entry, _ mail: inout FIFO<WaitEnvelope>, _ context: inout ShardContext
     ) -> Entry {
         var entry = entry
-        let home = Self.home(of: entry.name.key, &context)
+        let home = context.home(of: entry.name.key)
         if home != entry.home { send(.leave, entry, &mail) }
         entry.home = home
         send(.renew, entry, &mail)
         if !entry.isJoined { finishJoin(&entry, mayTry: true, &context) }
         return entry
-    }
-
-    private static func home(of key: ObjectKey, _ context: inout ShardContext) -> NodeNumber? {
-        let replicas = context.routing.replicas(of: key)
-        return replicas.nodes.prefix(replicas.primaries).first {
-            $0 == context.routing.node || context.routing.canReach($0)
-        }
     }
 
     /// Oldest first.

@@ -13,6 +13,9 @@ extension Coordination {
         if !repeated.isEmpty, repeated.remove(origin) != nil, reply.isError {
             reply = CoordinationError.abandoned
         }
+        if !unansweredChanges.isEmpty {
+            emitChange(of: origin, hasFailed: reply.isError, after: hold, &context)
+        }
         switch origin {
         case .client(let number): context.effects.append(.reply(number, reply, after: hold))
         case .peer(let link, let id):

@@ -72,6 +72,8 @@ struct Coordination: Sendable {
     var undone: [PendingCommand] = []
     /// Commands that run again because a flush dropped their writes. Looked up and never iterated.
     var repeated: Set<Request.Origin> = []
+    /// The changes of writes without a reply. Looked up and never iterated.
+    var unansweredChanges: [Request.Origin: KeyChange] = [:]
     /// See `Line.ownWrite`. Looked up and never iterated.
     var ownWrites: Set<ConnectionKey> = []
     /// Pinned while a lane runs, so that its commands see writes whose hints are not stored yet.

@@ -92,6 +92,7 @@ public struct DataPlane: Sendable {
         case .limitsChanged(let driftMsMax, let valueSizeMax):
             context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
         case .collectionLimitChanged(let sizeMax): context.settings.collectionSizeMax = sizeMax
+        case .feedChanged(let interest): follow(interest)
         case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
         case .expiryFound(let key): maintenance.expire(key, &store, &context)
@@ -127,6 +128,7 @@ public struct DataPlane: Sendable {
         store.evictExcess(&context)
         coordination.tickRequests(&store, &context)
         blocking.tick(&store, &context)
+        expireDueKeys()
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)

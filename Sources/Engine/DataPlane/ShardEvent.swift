@@ -51,6 +51,8 @@ public enum ShardEvent: Sendable {
     case clockJudged(ClockJudgement)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
     case collectionLimitChanged(sizeMax: Int)
+    /// What `keyChanged` is to report from now on.
+    case feedChanged(FeedInterest)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionRequested(ObjectKey, token: UInt64, timeoutMs: UInt64)

@@ -23,6 +23,7 @@ struct ReplicaStore: Sendable {
     var hints = HintStore()
     var changes = ChangeFilter()
     var staleEntries = StaleEntries()
+    var expiryTimers = ExpiryTimers()
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
@@ -221,6 +222,7 @@ struct ReplicaStore: Sendable {
             if case .until(let deadlineMs) = before, deadlineMs <= context.now.wallMs {
                 context.counters.expirations += 1
             }
+            if context.feed.isOn { watchExpiry(of: handle, from: before, to: after, &context) }
             vnodes.note(
                 cache[handle].key, context.routing.partitioning, from: before, to: after,
                 nowMs: context.now.wallMs, trees.whole)
@@ -356,6 +358,7 @@ struct ReplicaStore: Sendable {
         }
         if cache[handle].isWatched { noteWatchedMerge(handle, by: context.settings.node) }
 
+        if context.feed.isOn, !isFetched { watchExpiry(ofMerged: handle, &context) }
         if !isFetched { cache[handle].object.expire(nowMs: context.expiredMs) }
         if wasPruned { renewActor(handle: handle, &context) }
         prune(handle: handle, &context)

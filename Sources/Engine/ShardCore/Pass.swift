@@ -97,7 +97,8 @@ extension ShardEffect {
     public var hold: Hold {
         switch self {
         case .reply(_, _, let hold), .send(_, _, _, let hold), .answer(_, _, let hold),
-            .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold):
+            .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold),
+            .keyChanged(_, let hold):
             hold
         case .write, .heldBack, .waitNotice, .requestSync, .hintNotice, .describe, .horizonMoved,
             .peerTimedOut, .recoverTransaction:

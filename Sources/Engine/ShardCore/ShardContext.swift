@@ -25,6 +25,7 @@ struct ShardContext: Sendable {
     /// Counts the passes of the event loop.
     var pass: UInt64 = 0
     var isSpaceLow = false
+    var feed = FeedInterest.none
     private var timeouts = PeerTimeouts()
 
     init(_ settings: ShardSettings, _ routing: Routing) {

@@ -25,6 +25,8 @@ public enum ShardEffect: Sendable {
     /// For the `TransactionJanitor`: this transaction holds locks here, and may have lost its
     /// driver. The janitor's result comes back in `transactionRecovered`.
     indirect case recoverTransaction(TransactionID)
+    /// For subscribers and tracking clients, while `feedChanged` asks for it.
+    indirect case keyChanged(KeyChange, after: Hold)
     /// On the connection that this shard opened to the node.
     ///
     /// - Parameter by: nil when it is not about a key.

@@ -16,6 +16,11 @@ struct Branch: Sendable {
     /// The record, from then on.
     var record: [UInt8]?
     var isRecovering = false
+    /// The keyspace notifications of its writes, for its commit.
+    var events: [KeyEvent] = []
+
+    /// A script can write one key any number of times. Later events are dropped.
+    static let eventsMax = 1 << 14
 
     var key: ObjectKey { staged.entry.key }
     var hasWrites: Bool { staged.lastDot != nil }

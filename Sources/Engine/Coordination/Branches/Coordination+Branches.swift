@@ -74,11 +74,11 @@ extension Coordination {
         case .release(let mayCommit):
             endBranch(of: request.key, mayCommit: mayCommit, &store, &context)
             reply = .integer(1)
-        case .run(let operation, _):
+        case .run(let operation, let command):
             var inner = request
             inner.operation = operation
             reply = updateBranch(of: request.key, &store) {
-                Self.run(inner, on: &$0, &$1, &context)
+                Self.run(inner, partOf: command, on: &$0, &$1, &context)
             }
         case .prepare:
             reply = updateBranch(of: request.key, &store) { branch, _ in Self.prepare(&branch) }
@@ -102,8 +102,8 @@ extension Coordination {
     }
 
     private static func run(
-        _ request: Request, on branch: inout Branch, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ request: Request, partOf command: String, on branch: inout Branch,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Reply {
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: branch.nowMs)
@@ -119,7 +119,13 @@ extension Coordination {
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             result = reply
         case .write(let reply, .plain(let mutation)):
+            let existed = branch.staged.entry.object.isLive(nowMs: branch.nowMs)
             store.stage(mutation, in: &branch.staged, nowMs: branch.nowMs, &context)
+            if !context.feed.events.isEmpty, branch.events.count < Branch.eventsMax {
+                branch.events += KeyEvent.all(
+                    of: request.operation, partOf: command, mutation, existed: existed,
+                    exists: branch.staged.entry.object.isLive(nowMs: branch.nowMs))
+            }
             result = reply
         case .write: fatalError("the operation may not run in a transaction")
         }
@@ -159,6 +165,7 @@ extension Coordination {
         context.work.noteStored(bytes: record.count)
         // The record may be stored here already, and its batch written.
         context.batches.noteStore()
+        if context.feed.isOn { noteChange(by: request, events: branch?.events ?? [], context.feed) }
         send(
             record, .integer(branch == nil ? 0 : 1), for: command, isOverwrite: false, handle,
             replicas, unreached, &store, &context)

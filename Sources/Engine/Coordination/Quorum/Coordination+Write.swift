@@ -23,7 +23,10 @@ extension Coordination {
         guard !rejectWrite(command.request, replicas, unreached, &context) else { return }
         context.counters.writes += 1
         if store.isFallbackCopy(handle) { context.counters.fallbackWrites += 1 }
-        let (record, dot) = store.apply(mutation, to: handle, &context)
+        let (record, dot) =
+            context.feed.isOn
+            ? applyNotingChange(mutation, for: command.request, handle, &store, &context)
+            : store.apply(mutation, to: handle, &context)
         var reply = reply
         if case .dynamo(_, let seen) = mutation {
             let exceptionsMax = context.settings.tokenExceptionsMax

@@ -147,6 +147,7 @@ extension Coordination {
         guard isDropped, let command = round.command else {
             return respond(to: round.recipients.origin, CoordinationError.abandoned, &context)
         }
+        unansweredChanges[command.request.origin] = nil
         repeated.insert(command.request.origin)
         undone.append(command)
     }

@@ -1,0 +1,20 @@
+internal import MartletRecords
+
+/// The feed of changes, for keyspace notifications and client tracking.
+extension DataPlane {
+    /// Keeps a tick short when many keys expire at once: 100,000 a second.
+    private static let expiriesPerTickMax = 1000
+
+    mutating func follow(_ interest: FeedInterest) {
+        if interest.tracks, !context.feed.tracks { coordination.noteWritesInFlight() }
+        if !interest.wantsExpiry { store.expiryTimers = ExpiryTimers() }
+        context.feed = interest
+    }
+
+    mutating func expireDueKeys() {
+        guard !store.expiryTimers.isEmpty else { return }
+        for key in store.takeDueExpiries(countMax: Self.expiriesPerTickMax, &context) {
+            maintenance.expire(key, &store, &context)
+        }
+    }
+}
