@@ -92,4 +92,9 @@ public struct User: Sendable {
         let globs = selectors.filter { $0.commands.allows(command) }.flatMap(\.keys.readable)
         return globs.contains(where: \.matchesAll) ? nil : KeyFilter(globs: globs)
     }
+
+    /// Whether any of the user's key patterns allows reading the key.
+    public func mayRead(_ key: [UInt8]) -> Bool {
+        selectors.contains { $0.keys.readable.contains { $0.matchesAll || $0.matches(key) } }
+    }
 }

@@ -1,3 +1,4 @@
+public import MartletCommands
 public import MartletLogging
 public import MartletPlacement
 public import MartletPlatform
@@ -104,6 +105,8 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var logFormat = LogFormat.logfmt
     public internal(set) var slowlogThresholdUs = 0
     public internal(set) var slowlogEntriesMax = 0
+    public internal(set) var keyEventClasses: KeyEventClasses = []
+    public internal(set) var trackedKeysMax = 0
 
     /// The first TCP address of `listeners`.
     public var listen: SocketAddress {

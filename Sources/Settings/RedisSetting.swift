@@ -48,7 +48,6 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "maxmemory-policy") { _ in "noeviction" },
         RedisSetting(name: "maxmemory-samples") { _ in "5" },
         RedisSetting(name: "min-replicas-to-write") { _ in "0" },
-        RedisSetting(name: "notify-keyspace-events") { _ in "" },
         RedisSetting(name: "port") { "\($0.listen.port)" },
         RedisSetting(name: "proto-max-bulk-len") { "\($0.valueBytesMax)" },
         RedisSetting(name: "replica-read-only") { _ in "no" },

@@ -98,5 +98,21 @@ extension Setting {
             A script whose Lua heap, garbage included, grows by more is aborted and writes nothing.
             Running scripts also count towards 'client-memory'.
             """),
+        Setting(
+            .clients, "notify-keyspace-events", \.keyEventClasses, EventLetters(),
+            default: "", isChangeable: true,
+            "classes of keyspace notifications to publish",
+            """
+            Redis' letters, for example KEA for nearly all events or Ex for expired keys. The
+            cluster publishes what any running node asks for. Every event is sent to every node.
+            """),
+        Setting(
+            .clients, "tracking-table-max-keys", \.trackedKeysMax, Count(0...1_000_000_000),
+            default: "1000000", isChangeable: true,
+            "maximum number of keys that this node remembers for CLIENT TRACKING",
+            """
+            Above the limit, keys are invalidated although they have not changed. Each takes about
+            200 bytes. The same happens above 384mb, which is the only limit if this is 0.
+            """),
     ]
 }

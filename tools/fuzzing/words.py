@@ -62,6 +62,7 @@ OPTIONS = {
     "client|list": "ID TYPE normal", "client|reply": "ON OFF SKIP",
     "client|no-evict": "on off", "client|no-touch": "on off",
     "client|setinfo": "lib-name lib-ver",
+    "client|tracking": "ON OFF BCAST PREFIX OPTIN OPTOUT NOLOOP REDIRECT", "client|caching": "YES NO",
     "command|list": "FILTERBY MODULE ACLCAT PATTERN *", "flushall": "SYNC ASYNC",
     "flushdb": "SYNC ASYNC", "select": "0 1",
 }
@@ -99,7 +100,7 @@ LEFT_OUT = {"shutdown", "config|set", "config|rewrite", "debug", "failover", "re
 # So are answers of hundreds of kilobytes, and wrong passwords, which are answered late.
 RARE = {"monitor": 300, "flushall": 3000, "flushdb": 3000, "client|kill": 20, "quit": 20, "keys": 10, "auth": 300,
         "client|pause": 100, "command|docs": 50, "command": 50, "command|info": 20,
-        "subscribe": 30, "psubscribe": 30, "ssubscribe": 30}
+        "subscribe": 30, "psubscribe": 30, "ssubscribe": 30, "client|tracking": 30}
 RARE |= {name: 10 for name in ALWAYS_SHAPED - RARE.keys()}
 
 

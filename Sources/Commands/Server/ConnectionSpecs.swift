@@ -128,6 +128,24 @@ enum ConnectionSpecs {
                     complexity: "O(1) per client of the node",
                     summary: "End another client's blocking command"),
                 CommandSpec(
+                    "client|tracking", arity: -3, group: .connection, since: "6.0.0",
+                    flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
+                    complexity: "O(1)",
+                    summary: "Turn invalidation messages for this connection on or off",
+                    needsCollections: true, run: .sessionAlone),
+                CommandSpec(
+                    "client|caching", arity: 3, group: .connection, since: "6.0.0",
+                    flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
+                    complexity: "O(1)",
+                    summary: "Choose whether the keys of the next command are tracked",
+                    needsCollections: true),
+                CommandSpec(
+                    "client|getredir", arity: 2, group: .connection, since: "6.0.0",
+                    flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
+                    complexity: "O(1)",
+                    summary: "Get the ID of the client that receives the invalidations",
+                    needsCollections: true),
+                CommandSpec(
                     "client|trackinginfo", arity: 2, group: .connection,
                     since: "6.2.0",
                     flags: [.noscript, .loading, .stale],
@@ -199,6 +217,12 @@ private let clientHelp =
         Set client meta attr. Options are:
         * LIB-NAME: the client lib name.
         * LIB-VER: the client lib version.
+    TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> ...] [OPTIN] [OPTOUT] [NOLOOP]
+        Get invalidation messages for client-side caching.
+    CACHING (YES|NO)
+        Track the keys of the next command in OPTIN mode, or skip them in OPTOUT mode.
+    GETREDIR
+        Return the ID of the client that receives this connection's invalidations.
     NO-TOUCH (ON|OFF)
         Will not touch LRU/LFU stats when this mode is on.
     """
@@ -223,6 +247,9 @@ extension CommandID {
     public static let clientPause = CommandID(named: "client|pause")
     public static let clientUnpause = CommandID(named: "client|unpause")
     public static let clientUnblock = CommandID(named: "client|unblock")
+    public static let clientTracking = CommandID(named: "client|tracking")
+    public static let clientCaching = CommandID(named: "client|caching")
+    public static let clientGetRedirect = CommandID(named: "client|getredir")
     public static let clientTrackingInfo = CommandID(named: "client|trackinginfo")
     public static let reset = CommandID(named: "reset")
     public static let quit = CommandID(named: "quit")

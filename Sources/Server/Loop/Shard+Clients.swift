@@ -17,6 +17,8 @@ extension Shard: ClientHost {
         services.mailboxes[target].send(.wait(request))
     }
 
+    func follow(_ interest: FeedInterest) { apply(.feedChanged(interest)) }
+
     func nextTransactionID() -> TransactionID { transactions.janitor.nextID() }
 
     func note(_ aftermath: Transaction.Aftermath) { transactions.janitor.note(aftermath) }

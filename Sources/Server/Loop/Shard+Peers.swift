@@ -60,6 +60,11 @@ extension Shard: PeerHost {
                     self?.answer(id, $0, on: link)
                 }
             }
+            if let request = FeedRequest(words: arguments) {
+                return clients.feed.serve(request, from: node) { [weak self] in
+                    self?.answer(id, $0, on: link)
+                }
+            }
             return keyReader.answer(arguments) { [weak self] in self?.answer(id, $0, on: link) }
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
@@ -102,6 +107,7 @@ extension Shard: PeerHost {
         apply(.linkOpened(node))
         noteReachability()
         askForTrees(node)
+        clients.announcer.renew()
     }
 
     /// Older builds do not know the question, and say so. Who says nothing is asked again.
@@ -133,6 +139,8 @@ extension Shard: PeerHost {
     func linkClosed(to node: NodeNumber) {
         apply(.linkClosed(node))
         peerCalls.fail(node)
+        // The node may have had invalidations left to send.
+        if index == 0 { clients.invalidateEverything() }
         noteReachability()
     }
 

@@ -218,7 +218,9 @@ final class Shard {
                 resumeHeld()
             case .news(.writesHeld(let areHeld)): apply(.writesHeld(areHeld))
             case .news(.clockJudged(let judgement)): apply(.clockJudged(judgement))
-            case .news(.peerJudged(let node, let liveness)): apply(.peerJudged(node, liveness))
+            case .news(.peerJudged(let node, let liveness)):
+                apply(.peerJudged(node, liveness))
+                if index == 0, liveness == .dead { clients.invalidateEverything() }
             case .peerLinkClosed(let node): control?.detector.apply(.linkClosed(node))
             case .peerTimedOut(let node): control?.detector.apply(.peerTimedOut(node))
             case .space(let isLow): apply(.spaceChanged(isLow: isLow))
@@ -236,9 +238,11 @@ final class Shard {
     /// gone from the disk, durably.
     func adopt(_ newer: Topology, done: @escaping () -> Void) {
         guard newer.epoch > topology.epoch else { return done() }
+        let isFlush = newer.flushStamp > topology.flushStamp
         topology = newer
         updateRules()
         apply(.topologyAdopted(newer))
+        if isFlush { clients.noteFlush(stamp: newer.flushStamp) }
         noteGaps()
         peers.update(newer, self, services)
         noteReachability()
@@ -289,7 +293,7 @@ final class Shard {
         }
         switch effect {
         case .write(let change): batch.append(change)
-        case .reply, .send, .answer, .read, .scan, .bulk: deliver(effect)
+        case .reply, .send, .answer, .read, .scan, .bulk, .keyChanged: deliver(effect)
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
         case .recoverTransaction(let id): transactions.janitor.recoverForLocks(id)
@@ -325,6 +329,7 @@ final class Shard {
         case .scan(let start, let end, let limits, let token, _):
             scan(from: start, to: end, limits, token)
         case .bulk(let work, _): submit(work)
+        case .keyChanged(let change, _): clients.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
             .heldBack, .waitNotice, .recoverTransaction:
             break
@@ -347,6 +352,8 @@ final class Shard {
     private func endPass() {
         submitLoads()
         commit()
+        let feed = clients.feed
+        if feed.hasWork { feed.endPass() }
         let own = loop.now
         let clocks = PeerClocks(
             monotonicNs: own.monotonicNs, wallMs: own.wallMs,
@@ -363,7 +370,9 @@ final class Shard {
             doHeavyWork()
             wakeNs = dataPlane.readNextWakeNs()
         }
-        if hasMore || loads.canBegin || dataPlane.readHasOpenBatch() { loop.requestPass() }
+        if hasMore || loads.canBegin || feed.hasWork || dataPlane.readHasOpenBatch() {
+            loop.requestPass()
+        }
         setWakeTimer(toNs: wakeNs)
         if isSyncWanted {
             pass.wantSync()

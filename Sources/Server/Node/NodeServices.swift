@@ -35,6 +35,8 @@ final class NodeServices: Sendable {
     let channels = ChannelHub()
     let scripts: ScriptStore
     let scriptWriter = WorkerPool(name: "scripts", threads: 1, queueMax: 16_384)
+    let feedLeases = FeedLeases()
+    let trackedKeys = TrackedKeys()
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses

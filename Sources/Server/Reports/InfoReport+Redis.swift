@@ -47,7 +47,7 @@ extension InfoReport {
             ("client_recent_max_input_buffer", "\(total.inputBytesMax)"),
             ("client_recent_max_output_buffer", "\(total.outputBytesMax)"),
             ("blocked_clients", "\(total.blockedClients)"),
-            ("tracking_clients", "0"),
+            ("tracking_clients", "\(services.trackedKeys.counts.clients)"),
             ("pubsub_clients", "\(total.subscribers)"),
         ]
     }
@@ -111,7 +111,7 @@ extension InfoReport {
     }
 
     var stats: [Line] {
-        let clients = services.clients
+        let (clients, tracked) = (services.clients, services.trackedKeys.counts)
         return [
             ("total_connections_received", "\(clients.receivedCount - base.connections)"),
             ("total_commands_processed", "\(recent.commands)"),
@@ -128,6 +128,9 @@ extension InfoReport {
             ("pubsub_channels", "\(services.channels.names(of: .channel).count)"),
             ("pubsub_patterns", "\(services.channels.names(of: .pattern).count)"),
             ("pubsubshard_channels", "\(services.channels.names(of: .shardChannel).count)"),
+            ("tracking_total_keys", "\(tracked.keys)"),
+            ("tracking_total_items", "\(tracked.items)"),
+            ("tracking_total_prefixes", "\(tracked.prefixes)"),
             ("total_error_replies", "\(recent.errorCount)"),
         ]
     }

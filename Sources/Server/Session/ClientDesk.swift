@@ -42,6 +42,10 @@ final class ClientDesk {
 
     /// This loop's subscribers, by the index of their session.
     var subscribers: [Subscription: [Int: ClientSession]] = [:]
+    /// This loop's clients with `CLIENT TRACKING` on, by their ID.
+    var trackers: [Int64: ClientSession] = [:]
+    private(set) lazy var feed = ChangeFeed(self)
+    private(set) lazy var announcer = FeedAnnouncer(self)
 
     private(set) var latencies = CommandLatencies()
     let statistics = ClientStatistics()
@@ -73,6 +77,7 @@ final class ClientDesk {
         slowNs = us < 0 ? .max : UInt64(us) * 1000
         for session in sessions.all { session.limitsChanged(configuration) }
         updateUsers()
+        maintainFeed()
     }
 
     func follow(_ rules: ConsistencyRules) {
@@ -127,6 +132,7 @@ final class ClientDesk {
         slowlogBudget = Self.slowlogEntriesPerSecond
         sessions.secondPassed()
         scripts.secondPassed()
+        maintainFeed()
         if index == 0 { node.access.audit.tick() }
         statistics.secondPassed(commands: latencies.count)
     }

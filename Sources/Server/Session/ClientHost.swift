@@ -28,6 +28,12 @@ protocol ClientHost: AnyObject {
     func note(_ aftermath: Transaction.Aftermath)
     /// Has every other reachable member carry out a request, within `request-timeout-ms`.
     func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void)
+    /// The same for one member. Returns false, without calling `done`, if nothing was sent.
+    func call(
+        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
+    ) -> Bool
+    /// Has the shard report such changes to `ChangeFeed.take` from now on.
+    func follow(_ interest: FeedInterest)
     /// Whether a client may be read from: not while writes pile up for a disk that lags. Those that
     /// may not go on when it has caught up.
     func letsClientGoOn() -> Bool
@@ -75,6 +81,8 @@ protocol ClientServices: AnyObject, Sendable {
     var scripts: ScriptStore { get }
     /// The members' common clock, in microseconds.
     var clusterTimeUs: UInt64 { get }
+    var feedLeases: FeedLeases { get }
+    var trackedKeys: TrackedKeys { get }
     var tls: NodeTLS { get }
     var addresses: PeerAddresses { get }
     /// For work that blocks.

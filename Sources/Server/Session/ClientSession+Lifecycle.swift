@@ -60,6 +60,7 @@ extension ClientSession {
         input.parser = RequestParser()
         blocked?.abandon()
         unsubscribeAll()
+        endTracking()
         for progress in pending.plans where progress.plan.writesBlindly {
             desk.longCommands.add(self, progress)
         }

@@ -6,8 +6,7 @@ internal import MartletPlatform
 internal import MartletRESP
 
 extension ClientSession {
-    /// This client as CLIENT LIST and CLIENT INFO show it. Tracking, which Martlet does not have,
-    /// is shown as in a Redis that does not use it.
+    /// This client as CLIENT LIST and CLIENT INFO show it.
     var listLine: String {
         let ageSeconds = (desk.loop.now.monotonicNs - info.connectedNs) / 1_000_000_000
         let who =
@@ -26,7 +25,7 @@ extension ClientSession {
         let output = " obl=0 oll=\(info.outputBytes > 0 ? 1 : 0) omem=\(info.outputBytes)"
         let all =
             " tot-mem=\(heldBytes) events=r cmd=\(info.commandName)"
-            + " user=\(String(decoding: user.name, as: UTF8.self)) redir=-1"
+            + " user=\(String(decoding: user.name, as: UTF8.self)) redir=\(redirectID)"
         let client =
             " resp=\(options.encoder.version == .three ? 3 : 2) lib-name=\(info.libraryName)"
             + " lib-ver=\(info.libraryVersion)"
@@ -39,6 +38,10 @@ extension ClientSession {
         if !subscriptions.isEmpty { flags += "P" }
         if transaction.queued != nil { flags += "x" }
         if blocked?.hasWaited == true { flags += "b" }
+        if let tracking {
+            flags += "t" + (tracking.isTargetGone ? "R" : "")
+            if tracking.options.isBroadcast { flags += "B" }
+        }
         if !state.isOpen { flags += "c" }
         if info.isExemptFromEviction { flags += "e" }
         if info.leavesUseUnchanged { flags += "T" }

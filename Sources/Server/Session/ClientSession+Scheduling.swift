@@ -81,6 +81,7 @@ extension ClientSession {
 
     /// Writes this pass's replies, and continues with commands that had to wait.
     func flush() {
+        if tracking != nil { releaseInvalidations() }
         schedule.isDirty = false
         output.setLimit(desk.configuration.clientOutputBytesMax)
         send()

@@ -42,6 +42,8 @@ final class ClientSession {
     var activity: SessionActivity
     var drain = SessionDrain()
     var subscriptions = SessionSubscriptions()
+    /// Nil unless `CLIENT TRACKING` is on.
+    var tracking: SessionTracking?
     /// The last of the pending commands, if that may wait for an element.
     var blocked: BlockedCommand?
     /// Set while the session's one plan is a transaction with scripts.
@@ -184,7 +186,7 @@ final class ClientSession {
         info.lastCommand = command
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
-        if access.isScreened, !screen(invocation) { return }
+        if access.isScreened, !screen(invocation) || !trackCommand() { return }
         if !desk.hasCollections, let command,
             let refusal = refusalByFeatureLevel(of: command, invocation)
         {
@@ -221,6 +223,8 @@ final class ClientSession {
         }
         pending.command = command.id
         guard !desk.isDraining else { return refuseForDrain() }
+        // Its keys may have been invalidated during the pause.
+        trackReads(of: command.arguments)
         perform(command.invocation)
     }
 

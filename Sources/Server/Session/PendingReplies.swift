@@ -98,6 +98,8 @@ struct PendingReplies {
 
     var count: Int { commands.count - head }
     var isEmpty: Bool { head == commands.count }
+    /// Of the command whose reply is written next.
+    var oldestSequence: UInt32? { isEmpty ? nil : commands[head].sequence }
 
     /// Takes a sequence number for one more request of the command that was appended last, or for
     /// a later stage of any command.

@@ -152,6 +152,10 @@ final class SessionHarness: ClientHost {
     func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {
         done(MemberReplies())
     }
+    func call(
+        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
+    ) -> Bool { false }
+    func follow(_ interest: FeedInterest) {}
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func canReach(_ node: NodeNumber) -> Bool { true }
     func noteForeground(ns: UInt64) {}
@@ -179,6 +183,8 @@ private final class SessionServices: ClientServices {
     let channels = ChannelHub()
     let scripts: ScriptStore
     let clusterTimeUs: UInt64 = 1
+    let feedLeases = FeedLeases()
+    let trackedKeys = TrackedKeys()
     let tls: NodeTLS
     let addresses = PeerAddresses(
         own: NodeNumber(rawValue: 1), at: SessionServices.ownAddresses, seeds: [])

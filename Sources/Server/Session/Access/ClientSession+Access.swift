@@ -49,7 +49,7 @@ extension ClientSession {
     func updateScreening() {
         access.isScreened =
             !access.isAuthenticated || !user.isUnrestricted || desk.isMonitored || mode != .normal
-            || !subscriptions.isEmpty
+            || !subscriptions.isEmpty || tracking != nil
     }
 
     /// Checks the command that is in the parser, and shows it to monitors.

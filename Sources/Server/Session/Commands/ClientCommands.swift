@@ -25,13 +25,7 @@ struct ClientCommands: CommandHandler {
         .clientPause: { $0.pauseClients($1) },
         .clientUnpause: { group, _ in group.unpauseClients() },
         .clientUnblock: { $0.unblock($1) },
-        .clientTrackingInfo: { group, _ in group.answer(noTracking) },
     ]
-
-    private static let noTracking = Reply.map([
-        .bulk("flags"), .set([.bulk("off")]), .bulk("redirect"), .integer(-1),
-        .bulk("prefixes"), .array([]),
-    ])
 
     private func setName(_ name: [UInt8]) {
         if let refusal = ClientName.refusal(of: name) { return answer(.error(refusal)) }

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletLogging
+internal import MartletMembership
 internal import MartletRESP
 internal import MartletSettings
 
@@ -35,6 +36,14 @@ struct ConfigurationCommands: CommandHandler {
         let assignments = stride(from: 0, to: words.count, by: 2).map {
             (name: words[$0], value: words[$0 + 1])
         }
+        let events = assignments.first { $0.name.lowercased() == "notify-keyspace-events" }
+        if let events, !events.value.isEmpty {
+            do throws(TopologyRefusal) {
+                try desk.host.topology.require(.collections, for: events.name)
+            } catch {
+                return answer(.error("ERR \(error)"))
+            }
+        }
         do throws(ConfigurationError) {
             try desk.node.configuration.set(assignments)
         } catch {
@@ -43,7 +52,9 @@ struct ConfigurationCommands: CommandHandler {
         let names = assignments.map(\.name).joined(separator: " ")
         desk.node.log.info(
             "settings changed", ["client": .text(info.address), "names": .text(names)])
-        answer(.ok)
+        guard events != nil else { return answer(.ok) }
+        desk.announcer.announce(answering: reserveReply())
+        session.holdBack()
     }
 
     /// Redis' sentences around ours: tools look for their beginnings.

@@ -71,6 +71,7 @@ struct ConnectionCommands: CommandHandler {
         info.isExemptFromEviction = false
         info.leavesUseUnchanged = false
         session.options.quorums.wanted = ConsistencyOverride()
+        session.endTracking()
         session.logOut()
         answer(.simple("RESET"))
     }

@@ -21,6 +21,7 @@ final class DatabaseFlush {
     init(_ session: ClientSession) {
         self.session = session
         sequence = session.deferReply()
+        session.desk.feed.noteDatabaseFlush()
         scan = PageScan(
             positions: Position(rawValue: 0)...Position(rawValue: .max),
             database: session.options.database, recordsMax: PageScan.pageRecordsMax,

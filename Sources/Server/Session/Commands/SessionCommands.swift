@@ -27,6 +27,7 @@ enum SessionCommands {
         add(ScriptCommands.self)
         add(ServerCommands.self)
         add(ToolCommands.self)
+        add(TrackingCommands.self)
         add(TransactionCommands.self)
         return handlers
     }()

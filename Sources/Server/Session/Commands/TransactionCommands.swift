@@ -168,6 +168,7 @@ struct TransactionCommands: CommandHandler {
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
         state.execution?.denials = denials
         state.execution?.words = words
+        session.trackReadsOfBlock()
         leaveCommand()
         if case .transaction(let part) = block?.steps.first {
             if !part.places.isEmpty || !watches.isEmpty {
