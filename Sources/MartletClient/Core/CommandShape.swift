@@ -117,9 +117,10 @@ enum CommandShape {
                 .misuse, "\(shown) would block a connection that others use: call its function",
                 .notDone)
         }
-        let isReplyMode =
-            Keyword(name) == "client" && words.count > 1 && Keyword(words[1]) == "reply"
-        guard !isReplyMode, !unshareable.contains(Keyword(name)) else {
+        let modes: [Keyword] = ["reply", "tracking", "caching"]
+        let isClientMode =
+            Keyword(name) == "client" && words.count > 1 && modes.contains(Keyword(words[1]))
+        guard !isClientMode, !unshareable.contains(Keyword(name)) else {
             let shown = String(decoding: name, as: UTF8.self)
             throw ClientError(
                 .misuse, "\(shown) would change a connection that others use, too", .notDone)
