@@ -114,8 +114,8 @@ public struct EvaluationInput: Sendable {
         guard !overflow, total <= valueSizeMax else { throw .tooLarge }
     }
 
-    /// Rejects a reply with `count` of the collection's elements if building it would hold the event
-    /// loop for long. The limit is about 400,000 short elements.
+    /// Rejects a reply with `count` of the collection's elements if building it would hold the
+    /// event loop for long. The limit is about 400,000 short elements.
     func checkReply(elements count: Int) throws(CommandFailure) {
         guard let object = typed?.object, object.cellCount > 0 else { return }
         let sizeMax = max(valueSizeMax, 16 << 20)

@@ -57,8 +57,8 @@ extension MultiKeyCommand {
 /// Runs a multi-key command.
 ///
 /// By itself nothing is atomic across its keys: another client can see some keys written and others
-/// not yet, and a plan that fails halfway is not rolled back. The error reply says so if the command
-/// was partly applied. In `ordered` mode sessions run it inside a `Transaction`.
+/// not yet, and a plan that fails halfway is not rolled back. The error reply says so if the
+/// command was partly applied. In `ordered` mode sessions run it inside a `Transaction`.
 public struct MultiKeyPlan: Sendable {
     public enum Step: Sendable, Equatable {
         /// Requests that may run concurrently, except that those on one key keep their order.

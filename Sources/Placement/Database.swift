@@ -26,8 +26,8 @@ public struct Database: Hashable, Comparable, Sendable, CaseIterable {
 
     /// What the hash bits of a position are XORed with: the number in the lowest four bits, and
     /// scattered bits above them, so that equal keys of two databases share no Merkle tree leaf
-    /// more often than other keys of a slot. Zero for database 0. The system database differs from that
-    /// only in the scattered bits. On disk: never change it.
+    /// more often than other keys of a slot. Zero for database 0. The system database differs from
+    /// that only in the scattered bits. On disk: never change it.
     var mask: UInt64 {
         let scattered = (UInt64(number) &* 0x9E37_79B9_7F4A_7C15) >> (64 - Position.hashBits)
         return scattered & ~UInt64(Self.count - 1) | UInt64(number) % UInt64(Self.count)

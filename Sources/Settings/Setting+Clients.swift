@@ -54,8 +54,8 @@ extension Setting {
             """
             Limits a hash, set, sorted set, list or stream, in which each element counts its length
             plus about 128 bytes. A collection is held in memory while it is in use, where it takes
-            about half of that, and a new replica receives it in one peer frame, which sets the upper
-            limit.
+            about half of that, and a new replica receives it in one peer frame, which sets the
+            upper limit.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

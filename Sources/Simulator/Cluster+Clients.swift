@@ -29,8 +29,8 @@ extension Cluster {
         return number
     }
 
-    /// Runs a plan at a node, each request on a connection of its own. `done` is never called if the
-    /// node's process ends before.
+    /// Runs a plan at a node, each request on a connection of its own. `done` is never called if
+    /// the node's process ends before.
     func run(
         _ plan: MultiKeyPlan, _ replies: [Reply] = [], at index: Int,
         done: @escaping (MultiKeyPlan, Reply) -> Void

@@ -128,7 +128,8 @@ import Testing
                     token.number, .values(values), &context)?.outcome
             else { throw Failure.notLoaded }
             let isDone = store.catchUpWithPurge(
-                handle: handle, watermarkMs: watermarkMs, Delta(head: theirs, headRecord: nil), &context)
+                handle: handle, watermarkMs: watermarkMs, Delta(head: theirs, headRecord: nil),
+                &context)
             #expect(isDone)
             #expect(store.copy(of: handle) == left)
         }

@@ -103,7 +103,8 @@ import Testing
         else { throw Failure.unexpected }
         store.retainSnapshot(handle)
         store.trackChanges(handle, watchingMerges: true)
-        let refusal = store.merge(Delta(head: remote, headRecord: nil), into: handle, .pushed, &context)
+        let refusal = store.merge(
+            Delta(head: remote, headRecord: nil), into: handle, .pushed, &context)
         let (snapshot, hasMerged) = (store.releaseSnapshot(handle), store.unwatchMerges(handle))
         #expect(refusal == nil && hasMerged && !store.isUnchanged(handle))
         #expect(snapshot?.object.encoded() == record)

@@ -50,9 +50,8 @@ struct RandomPicks: Sendable {
         guard size > 0 else { return [] }
         var random = SeededRandom(seed: seed)
         guard min(count, size) <= 2 * Self.repeatedCountMax else {
-            throw CommandFailure(
-                "ERR value is out of range, at most \(2 * Self.repeatedCountMax) elements are returned"
-            )
+            let most = 2 * Self.repeatedCountMax
+            throw CommandFailure("ERR value is out of range, at most \(most) elements are returned")
         }
         guard count < 0 else { return distinctIndices(below: size, &random).map(element) }
         guard -count <= Self.repeatedCountMax else { throw Self.tooMany }

@@ -8,8 +8,8 @@ internal import MartletRESP
 /// docs/internals/transactions.md has the protocol.
 ///
 /// It waits for a lock only if that key sorts after all that it holds, which rules out deadlock.
-/// Other keys are tried. If one is busy, the transaction gives up the later ones, and restarts if it
-/// has used them. Waiting is first come first served, so nothing starves.
+/// Other keys are tried. If one is busy, the transaction gives up the later ones, and restarts if
+/// it has used them. Waiting is first come first served, so nothing starves.
 public struct Transaction: MultiKeyCommand {
     /// How a transaction runs.
     public struct Options: Sendable {
@@ -20,8 +20,8 @@ public struct Transaction: MultiKeyCommand {
         /// The keys to lock at the start. Others are locked when they are met.
         public var keys: [TransactionKey]
         public var mayWrite = true
-        /// If set, a read-only body first runs without locks: see `OptimisticRead`. It is the current
-        /// time, less the skew between clocks.
+        /// If set, a read-only body first runs without locks: see `OptimisticRead`. It is the
+        /// current time, less the skew between clocks.
         public var optimisticSinceMs: UInt64?
         /// Whether the body runs key by key if too few primaries are reachable for a transaction.
         public var mayRunUnprotected = false

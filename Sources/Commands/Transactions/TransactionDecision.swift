@@ -17,13 +17,14 @@ enum TransactionDecision {
     }
 
     private static let stripes: UInt64 = 16
-    /// A commit record that reached only a replica which then failed must find the abort record when
-    /// that replica returns. This is as long as hints are kept by default.
+    /// A commit record that reached only a replica which then failed must find the abort record
+    /// when that replica returns. This is as long as hints are kept by default.
     private static let lifetimeMs: UInt64 = 7 * 86_400_000
     private static let (commitTag, abortTag) = (UInt8(ascii: "c"), UInt8(ascii: "a"))
 
-    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is null
-    /// if the transaction is aborted. Otherwise it is the commit record, or OK for its proposer.
+    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is
+    /// null if the transaction is aborted. Otherwise it is the commit record, or OK for its
+    /// proposer.
     static let spec = CommandSpec(
         "martlet.decide", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
@@ -102,7 +103,8 @@ enum TransactionDecision {
         return bytes
     }
 
-    // On disk: for each write a byte for its database, its key and its record (varint length, bytes).
+    // On disk: for each write a byte for its database, its key and its record (varint length,
+    // bytes).
     private static func encode(_ writes: [Write]) -> [UInt8] {
         var bytes: [UInt8] = []
         for write in writes {

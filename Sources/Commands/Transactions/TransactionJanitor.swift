@@ -1,7 +1,8 @@
 public import MartletEssentials
 public import MartletRESP
 
-/// Finishes the transactions that their drivers have left, and removes the records of finished ones.
+/// Finishes the transactions that their drivers have left, and removes the records of finished
+/// ones.
 ///
 /// Each event loop has one. It says which plans to run, as a client would, and takes their replies.
 public struct TransactionJanitor: Sendable {
@@ -15,7 +16,8 @@ public struct TransactionJanitor: Sendable {
 
     private struct Recovery: Sendable {
         let id: TransactionID
-        /// Whether this node is its driver. Then it tries until it succeeds, and forgets it afterwards.
+        /// Whether this node is its driver. Then it tries until it succeeds, and forgets it
+        /// afterwards.
         var isOwn: Bool
         /// .max while its plan is in flight.
         var dueNs: UInt64 = 0

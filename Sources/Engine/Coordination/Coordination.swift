@@ -46,7 +46,8 @@ struct Coordination: Sendable {
     var keyLocks = KeyLocks()
     /// The locks that running transactions keep. Looked up and never iterated.
     var keptLocks: [ObjectKey: HeldLocks] = [:]
-    /// The keys that `Transaction`s hold through this shard. Looked up, or iterated in sorted order.
+    /// The keys that `Transaction`s hold through this shard. Looked up, or iterated in sorted
+    /// order.
     var branches: [ObjectKey: Branch] = [:]
     var recentClaims = RecentClaims()
     var stalledPeers = StalledPeers()

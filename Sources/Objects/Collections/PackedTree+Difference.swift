@@ -1,6 +1,7 @@
 extension PackedTree {
     /// Visits, in order, the items that only one tree has or whose payloads differ. Equal subtrees
-    /// are skipped by their hashes. Returns false if `body` has stopped the walk by returning false.
+    /// are skipped by their hashes. Returns false if `body` has stopped the walk by returning
+    /// false.
     @discardableResult
     func forEachDifference(
         to other: PackedTree, _ body: (_ mine: PackedItem?, _ theirs: PackedItem?) -> Bool

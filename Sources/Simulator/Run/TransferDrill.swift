@@ -11,7 +11,8 @@ internal import MartletRESP
 /// They move money between accounts and jobs between queues, and raise two counters together. No
 /// client may ever see a part of a transaction, and without crashes none may fail.
 final class TransferDrill {
-    /// Like a script: it learns the second account only after reading the first, and overwrites both.
+    /// Like a script: it learns the second account only after reading the first, and overwrites
+    /// both.
     private struct Transfer: TransactionBody {
         let from: String
         let to: String
@@ -206,7 +207,8 @@ final class TransferDrill {
         }
     }
 
-    /// Plain reads, one after the other. A node that restarts has lost the locks that hold them back.
+    /// Plain reads, one after the other. A node that restarts has lost the locks that hold them
+    /// back.
     private func auditCounters(_ client: Int, _ node: Int) {
         guard disturbance != .crashes, let process = cluster[node].process else { return }
         let keys = ["first", "second"].shuffled(using: &random)

@@ -136,7 +136,8 @@ extension Coordination {
         }
     }
 
-    /// Resumes `work` once the cells that the entry lacks have come from `node`; false without room.
+    /// Resumes `work` once the cells that the entry lacks have come from `node`; false without
+    /// room.
     mutating func awaitCells(
         for work: StoreWaiters.Work, bytes: Int, of handle: CacheHandle, from node: NodeNumber,
         _ store: inout ReplicaStore, _ context: inout ShardContext

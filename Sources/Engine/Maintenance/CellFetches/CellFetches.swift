@@ -6,8 +6,8 @@ internal import MartletRecords
 /// Fetches the cells of a large collection from a replica whose patch or outline this one could not
 /// complete.
 ///
-/// The first request has only this replica's context, which is enough if the other's journal reaches
-/// back to it. Otherwise the second has a sketch, and the response the ranges that differ.
+/// The first request has only this replica's context, which is enough if the other's journal
+/// reaches back to it. Otherwise the second has a sketch, and the response the ranges that differ.
 struct CellFetches: MaintenanceJob {
     private struct Fetch: Sendable {
         let source: CellSource
