@@ -220,7 +220,8 @@ final class Shard {
             case .news(.clockJudged(let judgement)): apply(.clockJudged(judgement))
             case .news(.peerJudged(let node, let liveness)):
                 apply(.peerJudged(node, liveness))
-                if index == 0, liveness == .dead { clients.invalidateEverything() }
+                // A member that is back may have written while it was taken for dead.
+                if index == 0, liveness != .suspect { clients.invalidateEverything() }
             case .peerLinkClosed(let node): control?.detector.apply(.linkClosed(node))
             case .peerTimedOut(let node): control?.detector.apply(.peerTimedOut(node))
             case .space(let isLow): apply(.spaceChanged(isLow: isLow))
