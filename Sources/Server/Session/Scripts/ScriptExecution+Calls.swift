@@ -30,6 +30,11 @@ extension ScriptExecution {
         case .failure(let error): return .reply(error)
         case .session(let id, _): return effect(ofKeyless: id, words)
         case .key, .plan:
+            if session.tracking != nil, spec.flags.contains(.readonly) {
+                // Redis 7.0 tracks the declared keys, and later releases those that are read.
+                session.track(call.keys)
+                session.trackReads(of: arguments)
+            }
             let run = CommandRun(invocation, named: spec.name, in: database)
             return run.map(Effect.run) ?? .reply(Self.notAllowed)
         }

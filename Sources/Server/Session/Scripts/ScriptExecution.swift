@@ -30,7 +30,7 @@ final class ScriptExecution {
     let session: ClientSession
     /// `SELECT` changes it for this script only.
     var database: Database
-    private let call: ScriptCall
+    let call: ScriptCall
     private var program: ScriptDesk.Program?
     private var hasFetched = false
     private var run: ScriptRun?
