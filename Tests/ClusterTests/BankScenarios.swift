@@ -21,6 +21,7 @@ private final class Bank: Sendable {
 
     let commits = Atomic(0)
     let isOpen = Atomic(true)
+    let clients = Atomic(0)
     let wrongTotals = Mutex<[[Int]]>([])
 
     static func balances(_ reply: Reply) -> [Int]? {
@@ -70,12 +71,12 @@ extension ClusterScenarios.BankScenarios {
         let cluster = try Cluster.voting(4, ["request-timeout-ms": "10000"])
         #expect(
             try cluster[0].connect().call(["MSET"] + Bank.accounts.flatMap { [$0, "1000"] }) == .ok)
-        let (bank, running) = (Bank(), Mutex(0))
+        let bank = Bank()
         for port in cluster.ports + cluster.ports {
-            running.withLock { $0 += 1 }
+            bank.clients.add(1, ordering: .relaxed)
             Thread.detachNewThread {
                 bank.work(port: port)
-                running.withLock { $0 -= 1 }
+                bank.clients.subtract(1, ordering: .relaxed)
             }
         }
         defer { bank.isOpen.store(false, ordering: .relaxed) }
@@ -94,7 +95,7 @@ extension ClusterScenarios.BankScenarios {
             try wait(for: "transfers") { bank.commits.load(ordering: .relaxed) > before + 60 }
         }
         bank.isOpen.store(false, ordering: .relaxed)
-        try wait(for: "the clients to stop") { running.withLock { $0 == 0 } }
+        try wait(for: "the clients to stop") { bank.clients.load(ordering: .relaxed) == 0 }
         #expect(bank.wrongTotals.withLock { $0 } == [])
         for node in cluster.nodes {
             let balances = Bank.balances(try node.connect().call(["MGET"] + Bank.accounts))

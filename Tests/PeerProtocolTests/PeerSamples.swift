@@ -54,9 +54,10 @@ enum PeerSamples {
         .lock(
             id: 31, key: key,
             mode: .transaction(
+                .secondExclusive,
                 TransactionClaim(
                     id: TransactionID(driver: NodeNumber(rawValue: 2), run: .max, serial: 300),
-                    leaseMs: 5000, mayWrite: true), isExclusive: false), fingerprint: 1,
+                    leaseMs: 5000, mayWrite: true)), fingerprint: 1,
             patienceMs: 1000),
         .unlock(27, key),
         .wait(WaitMessage(.renew, waiter: .max, key: key, want: .sortedSet, sinceMs: 28)),
