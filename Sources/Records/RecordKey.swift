@@ -59,6 +59,7 @@ public enum RecordKey {
 
     /// The key that a head or cell record belongs to; nil for a malformed name.
     public static func owner(of name: [UInt8]) -> ObjectKey? {
+        // Callers skip or report a malformed name, whatever is wrong with it.
         try? parseHead(head(ofCell: name.span) ?? name)
     }
 

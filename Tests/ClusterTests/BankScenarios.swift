@@ -1,4 +1,5 @@
 import Foundation
+import MartletEssentials
 import MartletRESP
 import MartletTestSupport
 import Synchronization
@@ -32,22 +33,23 @@ private final class Bank: Sendable {
     }
 
     /// Errors are expected while nodes are killed.
-    func work(port: UInt16) {
+    func work(port: UInt16, seed: UInt64) {
+        var random = SeededRandom(seed: seed)
         while isOpen.load(ordering: .relaxed) {
             do {
                 let connection = try RedisConnection(port: port)
-                while isOpen.load(ordering: .relaxed) { try step(connection) }
+                while isOpen.load(ordering: .relaxed) { try step(connection, &random) }
             } catch {
                 Thread.sleep(forTimeInterval: 0.05)
             }
         }
     }
 
-    private func step(_ connection: RedisConnection) throws {
-        let pair = Self.accounts.shuffled()
+    private func step(_ connection: RedisConnection, _ random: inout SeededRandom) throws {
+        let pair = Self.accounts.shuffled(using: &random)
         let (from, to) = (pair[0], pair[1])
         var commands = [["MULTI"], ["DECRBY", from, "5"], ["INCRBY", to, "5"], ["EXEC"]]
-        switch Int.random(in: 0..<4) {
+        switch Int.random(in: 0..<4, using: &random) {
         case 0: commands = [["EVAL", Self.script, "1", from, to]]
         case 1:
             let read = try connection.pipeline([["WATCH", from, to], ["MGET", from, to]])
@@ -72,10 +74,10 @@ extension ClusterScenarios.BankScenarios {
         #expect(
             try cluster[0].connect().call(["MSET"] + Bank.accounts.flatMap { [$0, "1000"] }) == .ok)
         let bank = Bank()
-        for port in cluster.ports + cluster.ports {
+        for (client, port) in (cluster.ports + cluster.ports).enumerated() {
             bank.clients.add(1, ordering: .relaxed)
             Thread.detachNewThread {
-                bank.work(port: port)
+                bank.work(port: port, seed: UInt64(client))
                 bank.clients.subtract(1, ordering: .relaxed)
             }
         }

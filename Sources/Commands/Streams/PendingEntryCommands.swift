@@ -22,7 +22,7 @@ enum PendingEntryCommands {
                 return Outcome(.integer(0))
             }
             try group.checkPending(count: arguments.argumentCount - 3)
-            let ids = Set(try arguments.streamIDs(from: 3)).sorted()
+            let ids = try arguments.distinctStreamIDs(from: 3)
                 .filter { group.pendingEntry($0) != nil }
             var edits = StreamEdits()
             for id in ids { edits.removePending(id, from: group) }

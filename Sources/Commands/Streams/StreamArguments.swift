@@ -30,8 +30,12 @@ extension RequestArguments {
         return id
     }
 
-    func streamIDs(from first: Int) throws(CommandFailure) -> [StreamID] {
-        try (first..<argumentCount).map { index throws(CommandFailure) in try streamID(index) }
+    /// In ascending order.
+    func distinctStreamIDs(from first: Int) throws(CommandFailure) -> [StreamID] {
+        let all = try (first..<argumentCount).map { index throws(CommandFailure) in
+            try streamID(index)
+        }
+        return Set(all).sorted()
     }
 
     /// An explicit ID, `-` or `+`.

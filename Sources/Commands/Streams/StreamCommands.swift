@@ -83,7 +83,7 @@ enum StreamCommands {
     private static func delete(_ arguments: ArgumentList) -> KeyOperation {
         KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             guard let stream = try input.stream() else { return Outcome(.integer(0)) }
-            let ids = Set(try arguments.streamIDs(from: 2)).sorted().filter(stream.contains)
+            let ids = try arguments.distinctStreamIDs(from: 2).filter(stream.contains)
             guard let greatest = ids.last else { return Outcome(.integer(0)) }
             var (metadata, edits) = (stream.metadata, StreamEdits())
             metadata.maxDeletedID = max(metadata.maxDeletedID, greatest)

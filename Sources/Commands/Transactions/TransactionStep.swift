@@ -121,8 +121,9 @@ enum OptimisticRead {
         summary: "Read a key unless a transaction has written it lately", isInternal: true,
         needsCollections: true,
         run: .key { arguments throws(CommandFailure) in
+            let words = arguments.arguments(from: 3)
             guard let sinceMs = UInt64(exactly: try arguments.requiredInteger(2)),
-                case .key(let inner) = Invocation.interpret(arguments: arguments.arguments(from: 3)),
+                case .key(let inner) = Invocation.interpret(arguments: words),
                 inner.operation.kind == .read, inner.operation.engineOperation == nil
             else { throw .syntax }
             return body(inner.operation, sinceMs: sinceMs)

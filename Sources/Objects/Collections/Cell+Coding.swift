@@ -100,6 +100,7 @@ struct PlainCell {
 
     init?(_ item: PackedItem, type: CollectionType) {
         var reader = ByteReader(item.bytes, in: item.payloadRange)
+        // Only the empty body of a removed cell fails: others were checked when they arrived.
         try? self.init(type, from: &reader, within: nil)
     }
 }

@@ -54,7 +54,7 @@ struct TrackingOptions: Sendable {
             } else if isBroadcast, isOptIn || isOptOut {
                 "OPTIN and OPTOUT are not compatible with BCAST"
             } else if isOptIn, isOptOut {
-                "You can't use both OPTIN and OPTOUT"
+                "You can't specify both OPTIN mode and OPTOUT mode"
             } else if let current, isOptIn && current.isOptOut || isOptOut && current.isOptIn {
                 "You can't switch OPTIN/OPTOUT mode \(advice)"
             } else {
