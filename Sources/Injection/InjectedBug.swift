@@ -205,6 +205,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case dropsLocksOfLostDrivers
     /// Two transactions hold a key if its arbiter has failed or returned between their requests.
     case ignoresOtherArbiters
+    /// A transaction's steps go to another primary than the one that has its branch.
+    case reroutesSteps
     /// A replica completes a patch although it lacks the writes before it.
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.

@@ -1,4 +1,5 @@
 import MartletCommands
+import MartletMembership
 import MartletObjects
 import MartletRESP
 import MartletRecords
@@ -14,7 +15,7 @@ import Testing
 
     init() throws {
         var options = Cluster.Options()
-        options.cacheBytesMax = 16 << 20
+        (options.featureLevel, options.cacheBytesMax) = (.collections, 16 << 20)
         cluster = try Cluster(options)
         let members = (0..<5000).map { "member\($0)" }.joined(separator: " ")
         #expect(ask("SADD big " + members, at: 1) == .integer(5000))

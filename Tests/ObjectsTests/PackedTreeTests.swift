@@ -8,7 +8,7 @@ struct PackedTreeTests {
     private func items(_ keys: some Sequence<UInt64>, size: Int = 3) -> PackedItems {
         var items = PackedItems()
         for key in keys {
-            let name: [UInt8] = [1]
+            let name = Array("\(key)".utf8)
             items.append(key: key, name: name.span) { $0 += [UInt8](repeating: 7, count: size) }
         }
         return items

@@ -109,7 +109,7 @@ extension KeyBatches {
             guard seen.insert(key).inserted else { continue }
             writes.append(KeyRequest(key: key, operation: .set(arguments[index + 1])))
         }
-        return .requests(writes)
+        return .requests(writes.reversed())
     }
 }
 

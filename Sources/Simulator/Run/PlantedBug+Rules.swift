@@ -54,7 +54,7 @@ extension PlantedBug {
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.linearizable]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
-            .ignoresOtherArbiters:
+            .ignoresOtherArbiters, .reroutesSteps:
             [.transactionsAtomic]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .leavesOutOfTurn: [.inTheirTurn]

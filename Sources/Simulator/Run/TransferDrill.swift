@@ -48,6 +48,7 @@ final class TransferDrill {
     private static let jobs = (0..<6).map { "job\($0)" }
     private static let clientCount = 5
     private static let steps = 250
+    private static let leaseMs: UInt32 = 12_000
 
     let scene: Scene
     private var cluster: Cluster { scene.cluster }
@@ -158,7 +159,7 @@ final class TransferDrill {
     ) {
         guard let process = cluster[node].process else { fatalError("the node is down") }
         var options = Transaction.Options(
-            id: process.shards[0].janitor.nextID(), leaseMs: 12_000,
+            id: process.shards[0].janitor.nextID(), leaseMs: Self.leaseMs,
             keys: keys.map { TransactionKey(Array($0.utf8), in: .zero) })
         if isOptimistic {
             (options.mayWrite, options.optimisticSinceMs) = (false, cluster.now(node).wallMs - 250)
@@ -171,6 +172,9 @@ final class TransferDrill {
             if let aftermath = plan.aftermath { process.shards[0].janitor.note(aftermath) }
             if case .array(let replies) = reply, !replies.contains(where: \.isError) {
                 check(replies)
+            }
+            if cluster.timeNs > startedNs + UInt64(Self.leaseMs - 1000) * 1_000_000 {
+                fail("a transaction on \(keys) has waited for a lease to end")
             }
             guard disturbance == .none else { return }
             if reply.isError { fail("a transaction on \(keys) has failed: \(reply)") }

@@ -199,8 +199,7 @@ extension Coordination {
         }
     }
 
-    /// The driver's later steps go to the current primaries, so a branch on a node that has ceased
-    /// to be one may never hear from it again.
+    /// A node that has ceased to be a primary refuses the commit, so its branch may never end.
     mutating func shortenBranches(where isConcerned: (Position) -> Bool, _ now: Now) {
         for branch in sortedBranches where isConcerned(branch.key.position) && !branch.isRecovering
         {

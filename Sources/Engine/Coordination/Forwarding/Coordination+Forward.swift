@@ -57,18 +57,14 @@ extension Coordination {
         for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber? = nil,
         _ context: inout ShardContext
     ) -> NodeNumber? {
+        if let host = branchHost(for: queues[id].command.request, &context) { return host }
         let replicas = context.routing.replicas(of: queues[id].command.request.key)
         var order = forwarding.latencies.order(of: replicas, from: 0, doesFade: true, &context)
         if order.count == 0 {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
         // A slot's transactions are isolated only at one coordinator.
-        // A transaction's branch is where its first step went.
-        if queues[id].command.request.operation.isTransaction
-            || queues[id].command.request.isTransactionStep
-        {
-            order = order.inPreferenceOrder
-        }
+        if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
         var best: NodeNumber?
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
@@ -77,6 +73,14 @@ extension Coordination {
             best = best ?? node
         }
         return best
+    }
+
+    /// The reachable node that has the branch, if the request is a step of this node's transaction.
+    @inline(__always)
+    func branchHost(for request: Request, _ context: inout ShardContext) -> NodeNumber? {
+        guard request.isTransactionStep, let host = forwarding.branchHosts.host(for: request)
+        else { return nil }
+        return context.routing.canReach(host) ? host : nil
     }
 
     private mutating func send(_ id: EntryID, to node: NodeNumber, _ context: inout ShardContext) {
@@ -140,6 +144,9 @@ extension Coordination {
         parser.append(bytes)
         let origin = queues[id].command.request.origin
         if case .reply(let reply) = parser.next() {
+            if queues[id].command.request.isTransactionStep {
+                forwarding.branchHosts.note(reply, to: queues[id].command.request, from: node)
+            }
             respond(to: origin, reply.withOutcomes, &context)
         } else {
             respond(to: origin, .error("ERR", .unknown, "a peer's answer was malformed"), &context)
@@ -162,11 +169,17 @@ extension Coordination {
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         let command = queues[id].command
         forward.isLost = refusal == nil && command.request.operation.kind != .read
+        if command.request.operation.transactionStep?.mayBeRepeated == true { forward.isLost = false }
         if injected(.forwardsTwice) { forward.isLost = false }
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
             let mayRetry = (refusal == .late || refusal == .epoch) && !forward.wasLate
-            if mayRetry { forward.wasLate = true } else { forward.refusedBy.append(node) }
+            if mayRetry {
+                forward.wasLate = true
+            } else {
+                forward.refusedBy.append(node)
+                forwarding.branchHosts.forget(command.request)
+            }
         }
         _ = forwarding.requests.update(number) { $0 = forward }
         // A hedged read is still in flight at another node.

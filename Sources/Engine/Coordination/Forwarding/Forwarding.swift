@@ -26,6 +26,7 @@ struct Forwarding: Sendable {
     /// Numbers the messages, so that a receiver can ignore duplicates.
     var lastSequence: UInt64 = 0
     var received = ReceivedForwards()
+    var branchHosts = BranchHosts()
     /// No received write may start after this.
     var latestBeginNs: UInt64 = 0
 

@@ -179,6 +179,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Step {
         if let step = checkAdmission(of: command, isCleared: isCleared, &context) { return step }
+        if branchHost(for: command.request, &context) != nil { return .forward }
         let replicas = replicas(of: command.request.key, &context)
         guard replicas.isServedHere else {
             return attemptElsewhere(command, replicas, turn, &store, &context)

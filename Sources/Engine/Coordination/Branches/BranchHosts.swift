@@ -1,0 +1,48 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletRESP
+internal import MartletRecords
+
+/// The other nodes that have branches of this node's transactions.
+///
+/// A step must reach its branch even if the key's reachable primaries have changed since `begin`.
+/// Otherwise the branch would keep its locks for the whole lease.
+struct BranchHosts: Sendable {
+    /// Only failures leave entries behind, and losing one only costs time.
+    private static let countMax = 1 << 16
+
+    /// Looked up and never iterated.
+    private var hosts: [ObjectKey: (id: TransactionID, node: NodeNumber)] = [:]
+
+    func host(for request: Request) -> NodeNumber? {
+        if injected(.reroutesSteps) { return nil }
+        guard request.mayBeForwarded, let step = request.operation.transactionStep,
+            let host = hosts[request.key], host.id == step.id
+        else { return nil }
+        return host.node
+    }
+
+    mutating func note(_ reply: Reply, to request: Request, from node: NodeNumber) {
+        guard let step = request.operation.transactionStep else { return }
+        switch step.kind {
+        case .begin:
+            guard reply == .ok else { return }
+            if hosts.count >= Self.countMax { hosts.removeAll() }
+            hosts[request.key] = (step.id, node)
+        case .commit: if !reply.isError { forget(request) }
+        case .release: forget(request)
+        case .run, .prepare: break
+        }
+    }
+
+    mutating func forget(_ request: Request) {
+        if host(for: request) != nil { hosts[request.key] = nil }
+    }
+}
+
+extension TransactionStep {
+    /// Whether it may go to another node although the first may have taken it: that node drops the
+    /// branches of a driver that it cannot reach, and a record can be stored twice.
+    var mayBeRepeated: Bool { kind != .commit(record: nil) }
+}
