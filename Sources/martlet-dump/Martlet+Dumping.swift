@@ -24,10 +24,18 @@ extension Martlet {
     func sizeSetting(_ name: String, else fallback: Int? = nil) async throws -> Int {
         let setting = try await command("CONFIG", "GET", name, isRead: true)
         let value = setting[name] ?? setting.items?.last
-        guard let size = value?.text.flatMap({ Int($0) }) ?? fallback else {
+        guard let size = value?.text.flatMap(Self.bytes(in:)) ?? fallback else {
             throw Failure.failed("the server did not report its '\(name)'")
         }
         return size
+    }
+
+    /// `CONFIG GET` shows Redis' settings in bytes, and Martlet's own with a unit.
+    private static func bytes(in text: String) -> Int? {
+        guard let index = ["kb", "mb", "gb", "tb"].firstIndex(where: text.hasSuffix) else {
+            return Int(text)
+        }
+        return Int(text.dropLast(2)).map { $0 << (10 * (index + 1)) }
     }
 
     /// Sends commands that do no harm when they are repeated, until all of them succeed in one go.
