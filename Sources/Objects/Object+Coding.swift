@@ -212,7 +212,7 @@ extension Object {
         if kinds & liftFlag != 0, version > formatVersionWithoutLifts {
             kinds &= ~liftFlag
             lift = try reader.readVarint()
-            guard 1...UInt64.max - stamp.rawValue ~= lift else { throw .invalid("lift") }
+            guard lift > 0, lift <= .max - stamp.rawValue else { throw .invalid("lift") }
         }
         let deadline: Entry.Deadline
         switch kinds >> 4 {
