@@ -163,7 +163,7 @@ public final class ParsedCommand: Sendable, Equatable {
     let name: String
     let body: KeyOperation
     let payloadSize: Int
-    private let arguments: [[UInt8]]
+    let arguments: [[UInt8]]
     private let keyIndex: Int
 
     init(_ name: String, _ arguments: [[UInt8]], keyIndex: Int, _ body: KeyOperation) {

@@ -34,7 +34,7 @@ extension [CounterMark] {
             let counter = try reader.readVarint()
             while place < context.entries.count, context.entries[place].actor < actor { place += 1 }
             guard place < context.entries.count, context.entries[place].actor == actor,
-                1...context.entries[place].counter ~= counter,
+                counter > 0, counter <= context.entries[place].counter,
                 last.map({ $0.actor < actor }) ?? true
             else { throw .invalid("mark of a counter") }
             let total = try Amount(kind: try reader.readByte(), from: &reader)

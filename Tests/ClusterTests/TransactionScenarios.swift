@@ -60,6 +60,11 @@ extension ClusterScenarios.TransactionScenarios {
                 .integer(1),
             ])
         ),
+        (["MULTI"], .ok),
+        (["RPUSH", "ring", "a", "b"], queued),
+        (["RPOPLPUSH", "ring", "ring"], queued),
+        (["DEL", "ring"], queued),
+        (["EXEC"], .array([.integer(2), .bulk("b"), .integer(1)])),
         (["WATCH", "w", "v"], .ok),
         (["SET", "w", "mine"], .ok),
         (["MULTI"], .ok),

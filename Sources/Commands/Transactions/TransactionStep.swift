@@ -96,7 +96,7 @@ public struct TransactionStep: Sendable, Equatable {
             (number, flags, leaseMs) = (1, (mayWrite ? 1 : 0) | (mayWait ? 2 : 0), ms)
         case .run(let inner, let command):
             number = 2
-            rest = [Array(command.utf8)] + KeyRequest(key: [], operation: inner).arguments
+            rest = [Array(command.utf8)] + inner.nestedArguments
         case .prepare: number = 3
         case .commit(let record): (number, rest) = (4, record.map { [$0] } ?? [])
         case .release(let mayCommit): (number, flags) = (5, mayCommit ? 1 : 0)
@@ -133,7 +133,7 @@ enum OptimisticRead {
         let name = "martlet.peek"
         let arguments =
             [Array(name.utf8), [], [UInt8](decimal: Int64(clamping: sinceMs))]
-            + KeyRequest(key: [], operation: inner).arguments
+            + inner.nestedArguments
         return .command(ParsedCommand(name, arguments, keyIndex: 1, body(inner, sinceMs: sinceMs)))
     }
 
@@ -146,6 +146,12 @@ enum OptimisticRead {
 }
 
 extension Operation {
+    /// The arguments inside another command. They keep their key: `LMOVE` names it twice.
+    fileprivate var nestedArguments: [[UInt8]] {
+        if case .command(let command) = self { return command.arguments }
+        return KeyRequest(key: [], operation: self).arguments
+    }
+
     /// False for the operations that work with a key's causal context.
     public var mayRunInTransaction: Bool {
         switch engineOperation {

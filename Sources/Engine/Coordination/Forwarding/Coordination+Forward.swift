@@ -169,7 +169,9 @@ extension Coordination {
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         let command = queues[id].command
         forward.isLost = refusal == nil && command.request.operation.kind != .read
-        if command.request.operation.transactionStep?.mayBeRepeated == true { forward.isLost = false }
+        if command.request.operation.transactionStep?.mayBeRepeated == true {
+            forward.isLost = false
+        }
         if injected(.forwardsTwice) { forward.isLost = false }
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
