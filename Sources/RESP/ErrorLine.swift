@@ -17,7 +17,7 @@ public struct ErrorLine: Sendable, Equatable {
     /// Codes that mean "not done" unless a token says otherwise.
     private static let refusalCodes = [
         "ERR", "NOAUTH", "WRONGPASS", "NOPERM", "NOPROTO", "BUSYKEY", "EXECABORT", "WRONGTYPE",
-        "INVALIDOBJ",
+        "INVALIDOBJ", "NOGROUP", "BUSYGROUP", "NOSCRIPT", "UNBLOCKED",
     ]
     private static let tokenPrefix = "[outcome="
 

@@ -45,8 +45,9 @@ import Testing
         for spec in CommandTable.flat where !spec.keys.isEmpty {
             for prefix in [[], words("DCALL DO"), words("DCALL ONCE do UNTIL 1 DO")] {
                 var request = prefix + sample(spec, "own")
-                // The sources of PFMERGE are optional.
-                if spec.name == "pfmerge" { request.append(bytes("own")) }
+                // The sources of PFMERGE and the keys of a script are optional.
+                let isScript = spec.group == .scripting
+                if spec.name == "pfmerge" || isScript { request.append(bytes("own")) }
                 for keys in spec.keys where keys.isCounted {
                     request[prefix.count + keys.first - 1] = bytes("1")
                 }
@@ -67,7 +68,9 @@ import Testing
                 }
                 let reads = spec.keys.contains { $0.access.contains(.access) }
                 #expect((writer.denial(of: ArgumentList(request)) != nil) == reads)
-                let stores = spec.flags.contains(.write) || prefix.contains(bytes("ONCE"))
+                let writes =
+                    isScript ? !spec.flags.contains(.readonly) : spec.flags.contains(.write)
+                let stores = writes || prefix.contains(bytes("ONCE"))
                 #expect((reader.denial(of: ArgumentList(request)) != nil) == stores)
             }
         }
