@@ -120,7 +120,7 @@ public struct MultiKeyPlan: Sendable {
         return plan
     }
 
-    /// Tells a blocking plan that its client has gone. A transaction runs to its end.
+    /// Notifies a blocking plan that its client has gone. A transaction runs to its end.
     public mutating func abandon() { if !isTransaction { updateBlocking { $0.abandon() } } }
 
     private mutating func updateBlocking(_ change: (inout any BlockingCommand) -> Void) {

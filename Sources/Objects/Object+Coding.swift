@@ -145,7 +145,7 @@ extension Object {
         !record.isEmpty && record[0] > formatVersionWithoutCollections
     }
 
-    /// Whether the record is an outline, told by two bytes.
+    /// Whether the record is an outline, judging by two bytes.
     public static func isOutline(record: Span<UInt8>) -> Bool {
         record.count > 1 && record[0] == formatVersion && record[1] & ~deadlineFlag == outlineType
     }

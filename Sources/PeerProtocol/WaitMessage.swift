@@ -22,7 +22,7 @@ public struct WaitMessage: Sendable, Equatable {
         case turn = 7
     }
 
-    /// What the key must hold for the waiter to go on.
+    /// What the key must hold for the waiter to proceed.
     public enum Want: Sendable, Hashable {
         case list
         case sortedSet

@@ -33,7 +33,7 @@ import Testing
         #expect(names("DEL", .delete, exists: false) == "del:g")
     }
 
-    @Test func `the mutation tells what happened to the TTL`() {
+    @Test func `the mutation shows what happened to the TTL`() {
         #expect(names("SET v EX 1", .assign([], deadline: .set(1))) == "set:$ expire:g")
         #expect(names("SET v KEEPTTL", .assign([], deadline: .keep)) == "set:$")
         #expect(names("GETEX PERSIST", .setDeadline(.remove)) == "persist:g")

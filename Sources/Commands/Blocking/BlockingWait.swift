@@ -2,7 +2,7 @@ public import MartletObjects
 
 /// What a blocking command waits for.
 public struct BlockingWait: Sendable {
-    /// What a key must hold for the command to go on.
+    /// What a key must hold for the command to proceed.
     public enum Want: Sendable, Equatable {
         case list
         case sortedSet

@@ -42,7 +42,7 @@ public struct ObjectPatch: Sendable {
     public private(set) var base: CausalContext?
     private var parts: [Part] = []
 
-    /// Whether the record is a patch or an outline, told by two bytes.
+    /// Whether the record is a patch or an outline, judging by two bytes.
     @inline(__always)
     public static func isPatch(_ record: [UInt8]) -> Bool {
         record.first == marker || Object.isOutline(record: record.span)

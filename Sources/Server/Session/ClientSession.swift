@@ -300,7 +300,7 @@ final class ClientSession {
         if script != nil, !state.isGone { updateMemoryUsage() }
     }
 
-    /// Lets a plan go on later.
+    /// Resumes a plan later.
     func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
         guard let script else { return desk.longCommands.rest(self, progress, command) }
         script.rest(progress, command)

@@ -188,8 +188,8 @@ extension Coordination {
         }
     }
 
-    /// A move waits for the branches of earlier epochs (`oldestEpoch`), so they can go on. After a
-    /// flush, or on a replica that turns out to be unverified, what they have read is void.
+    /// A move waits for the branches of earlier epochs (`oldestEpoch`), so they can continue. After
+    /// a flush, or on a replica that turns out to be unverified, what they have read is void.
     mutating func interruptBranches(
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {

@@ -23,7 +23,7 @@ final class ChangeFeed {
     private var trackingNodes: Set<NodeNumber> = []
     private var batch: [FeedRequest.Change] = []
     private var batchBytes = 0
-    /// The loops that have to be told of new invalidations.
+    /// The loops to notify of new invalidations.
     private var loopsToWake: [Int] = []
 
     init(_ desk: ClientDesk) { self.desk = desk }

@@ -3,7 +3,7 @@ internal import MartletEngine
 internal import MartletRESP
 internal import MartletSettings
 
-/// Tells all loops and members what this node wants to know about changes.
+/// Announces to all loops and members which changes this node is interested in.
 ///
 /// Only loop 0 talks to the members, so that they get its announcements in order. Confined to its
 /// loop.

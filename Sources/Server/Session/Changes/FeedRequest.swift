@@ -2,7 +2,7 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletRESP
 
-/// What nodes tell each other for keyspace notifications and client tracking.
+/// What nodes exchange for keyspace notifications and client tracking.
 enum FeedRequest {
     /// A `KeyChange` as other nodes get it.
     struct Change {

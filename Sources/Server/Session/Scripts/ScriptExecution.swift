@@ -19,7 +19,7 @@ final class ScriptExecution {
         case abort(Reply)
     }
 
-    /// How long it goes on with calls that need no key, before other clients get a turn.
+    /// How long it continues with calls that need no key, before other clients get a turn.
     private static let sliceNs: UInt64 = 500_000
     private static let logTextSizeMax = 4096
     private static let retriedCodes = [
@@ -93,7 +93,7 @@ final class ScriptExecution {
         return advance([])
     }
 
-    /// Returns nil if the script can go on.
+    /// Returns nil if the script can continue.
     private func take(_ step: ScriptRun.Step) -> TransactionBodyStep? {
         switch step {
         case .yielded: return .later

@@ -27,7 +27,7 @@ final class ScriptTransaction {
     private var messagesSize = 0
     /// The reply of the body, once it has asked to commit.
     private var result: Reply?
-    /// Whether the next `.later` waits for `wake` instead of the next pass, and how it goes on.
+    /// Whether the next `.later` waits for `wake` instead of the next pass, and how it resumes.
     private var isSuspended = false
     private var resume: (() -> Void)?
 
@@ -71,7 +71,7 @@ final class ScriptTransaction {
         func restart() {}
     }
 
-    /// Tells the transaction of restarts and of the end, which a script in a block does not see.
+    /// Reports restarts and the end to the transaction; a script in a block sees neither.
     private struct WholeBody: TransactionBody {
         let owner: Confined<ScriptTransaction>
         var inner: any TransactionBody

@@ -7,7 +7,7 @@ internal import MartletSettings
 ///
 /// A key is registered before its read starts, so no write falls between the two. An invalidation
 /// waits for the replies of all commands in flight, since the client would otherwise cache a value
-/// that it was already told to drop.
+/// that was already invalidated.
 extension ClientSession {
     func beginTracking(_ options: TrackingOptions, target: SessionTracking.Target?) {
         let tracking = tracking ?? SessionTracking(options, firstSequence: pending.nextSequence)
@@ -139,7 +139,7 @@ extension ClientSession {
         return groups.map { .array($0) }
     }
 
-    /// RESP2 has no pushes, so there only a subscriber can be told.
+    /// RESP2 has no pushes, so there only a subscriber can be notified.
     func push(invalidating messages: [Reply], isRedirected: Bool) {
         let isPush = options.encoder.version == .three
         guard isPush || isRedirected && !subscriptions.isEmpty else { return }

@@ -14,7 +14,7 @@ enum Invalidation: Sendable {
 
 /// The keys and prefixes that the clients of all loops of a node track, in any database.
 ///
-/// A method that invalidates returns the loops whose inbox was empty: they have to be told to
+/// A method that invalidates returns the loops whose inbox was empty: they must be woken to
 /// `take` it. May be used from any thread.
 final class TrackedKeys: Sendable {
     /// Invalidations that a loop has yet to take.
