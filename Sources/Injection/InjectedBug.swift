@@ -207,6 +207,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case ignoresOtherArbiters
     /// A transaction's steps go to another primary than the one that has its branch.
     case reroutesSteps
+    /// A transaction's commit is queued behind a command that waits for its lock.
+    case queuesStepsBehindWaiters
     /// A replica completes a patch although it lacks the writes before it.
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.

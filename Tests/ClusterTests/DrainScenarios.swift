@@ -82,6 +82,22 @@ extension ClusterScenarios.DrainScenarios {
         await blind.close()
     }
 
+    @Test func `the locks of a peer's script do not delay a stop`() throws {
+        let settings = Self.patient.merging(["script-time-limit-ms": "60000"]) { $1 }
+        let cluster = try Cluster(nodes: 4, settings)
+        let (client, other) = (try cluster[0].connect(), try cluster[0].connect())
+        let keys = (0..<400).map { "key\($0)" }.joined(separator: " ")
+        let script = "for _, key in ipairs(KEYS) do redis.call('set', key, 1) end while 1 do end"
+        try client.send("EVAL \"\(script)\" 400 \(keys)\r\n")
+        // Another node coordinates each key that the first does not hold.
+        try wait(for: "a branch on the second node") {
+            try cluster[1].metric("martlet_transaction_keys_total") > 0
+        }
+        #expect(try cluster[1].stop() == .exited(0))
+        #expect(cluster[1].log.contains("message=drained"))
+        #expect(try other.call("PING") == .simple("PONG"))
+    }
+
     /// Two nodes, of which the first has a write in flight until the second is resumed.
     private func stalledWrite() throws -> (cluster: Cluster, client: RedisConnection) {
         let cluster = try Cluster.voting(2, Self.patient)

@@ -119,6 +119,9 @@ import Testing
         // A container's own reply lists its subcommands, and Redis has more of them.
         let names = spec.subcommands.isEmpty ? [name] : spec.subcommands.map(\.name)
         let newer = ["client|setinfo", "client|no-touch", "cluster|myshardid"]
+        let ownSubcommands = ["unblock", "tracking", "trackinginfo", "caching", "getredir"].map {
+            "client|" + $0
+        }
         for name in names where !newer.contains(name) {
             for command in ["COMMAND INFO \(name)", "COMMAND DOCS \(name)"] {
                 let id: CommandID = command.contains("INFO") ? .commandInfo : .commandDocs
@@ -127,7 +130,7 @@ import Testing
                 // The descriptions of the newer commands are in our own words.
                 let isOwn =
                     spec.needsCollections || [.pubsub, .scripting].contains(spec.group)
-                    || name == "client|unblock"
+                    || ownSubcommands.contains(name)
                 let prose =
                     isOwn ? ["summary", "complexity", "replaced_by", "notes"] : []
                 #expect(

@@ -106,7 +106,10 @@ struct Coordination: Sendable {
         context.clock.isSound = judgement == .sound
     }
 
-    mutating func noteLeaving() { isLeaving = true }
+    mutating func noteLeaving(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        isLeaving = true
+        abandonPeersBranches(&store, &context)
+    }
 
     mutating func suspend(_ reason: String) { suspension = .error("CLUSTERDOWN", .notDone, reason) }
 

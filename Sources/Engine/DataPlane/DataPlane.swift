@@ -80,7 +80,7 @@ public struct DataPlane: Sendable {
         case .forgotten(let upToMs):
             store.dots.moveHorizon(
                 pastEpochMs: upToMs, hasForgotten: true, now, into: &context.effects)
-        case .leaving: coordination.noteLeaving()
+        case .leaving: coordination.noteLeaving(&store, &context)
         case .peerDraining(let node):
             context.routing.setReachable(node, false)
             blocking.noteRoutingChange()

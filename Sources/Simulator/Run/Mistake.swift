@@ -105,7 +105,7 @@ enum Mistake: Sendable {
         return switch bug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
-            .ignoresOtherArbiters, .reroutesSteps,
+            .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome:
             .races

@@ -54,7 +54,7 @@ extension PlantedBug {
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.linearizable]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
-            .ignoresOtherArbiters, .reroutesSteps:
+            .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .leavesOutOfTurn: [.inTheirTurn]

@@ -262,6 +262,7 @@ public struct PlantedBug: Sendable {
         case .dropsLocksOfLostDrivers: ("a lost driver's transaction is not recovered", 300)
         case .ignoresOtherArbiters: ("a new arbiter grants a transaction's key again", 300)
         case .reroutesSteps: ("a transaction's steps miss its branch", 100)
+        case .queuesStepsBehindWaiters: ("a commit waits behind a waiter for its lock", 300)
         case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
         case .locksOneArbiter: ("coordinators lock different arbiters during a move", 5000)
         case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 3000)

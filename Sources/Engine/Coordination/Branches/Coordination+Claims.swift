@@ -15,8 +15,8 @@ extension Coordination {
     static let claimCheckNs: UInt64 = 100_000_000
     /// Locks go after this long even if their transaction could not be recovered.
     private static let recoveryNsMax: UInt64 = 4_000_000_000
-    /// A prepared branch whose key has moved may never hear from its driver again.
-    private static let movedLeaseNs: UInt64 = 300_000_000
+    /// A prepared branch may never hear from its driver once its key has moved or its node stops.
+    private static let shortLeaseNs: UInt64 = 300_000_000
 
     // MARK: Other commands
 
@@ -201,10 +201,25 @@ extension Coordination {
 
     /// A node that has ceased to be a primary refuses the commit, so its branch may never end.
     mutating func shortenBranches(where isConcerned: (Position) -> Bool, _ now: Now) {
-        for branch in sortedBranches where isConcerned(branch.key.position) && !branch.isRecovering
-        {
-            branches[branch.key]?.expiresNs = min(
-                branch.expiresNs, now.monotonicNs + Self.movedLeaseNs)
+        for branch in sortedBranches where isConcerned(branch.key.position) {
+            shortenLease(of: branch, now)
         }
+    }
+
+    /// Peers send no steps to a node that is stopping, so their branches would delay the stop and
+    /// keep their keys locked for the whole lease.
+    mutating func abandonPeersBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for branch in sortedBranches where branch.id.driver != context.routing.node {
+            if branch.isPrepared {
+                shortenLease(of: branch, context.now)
+            } else {
+                endBranch(of: branch.key, mayCommit: false, &store, &context)
+            }
+        }
+    }
+
+    private mutating func shortenLease(of branch: Branch, _ now: Now) {
+        guard !branch.isRecovering else { return }
+        branches[branch.key]?.expiresNs = min(branch.expiresNs, now.monotonicNs + Self.shortLeaseNs)
     }
 }

@@ -58,7 +58,8 @@ extension Coordination {
         Self.markLocking(&request, &context)
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
-        if command.request.isTransactionStep, takeStepAtOnce(command, &store, &context) { return }
+        // A transaction must not wait for another while it holds other keys.
+        if command.request.isTransactionStep, rejectIfBusy(command.request, &context) { return }
         if let lane = queues.lane(for: command.request) {
             return join(lane, with: command, &store, &context)
         }
@@ -69,20 +70,6 @@ extension Coordination {
         queues.clear(lane, through: queues.add(consume command, to: lane))
         guard wait(lane, for: step, &store, &context) else { return queues.close(lane) }
         throttleIfPostponed(origin, in: lane, &context)
-    }
-
-    /// A transaction's step must not wait behind commands that wait for its lock, or for another
-    /// transaction while it holds other keys. Returns whether it has been answered.
-    @inline(never)
-    private mutating func takeStepAtOnce(
-        _ command: PendingCommand, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
-        if rejectIfBusy(command.request, &context) { return true }
-        guard command.request.locking == .exempt, queues.lane(for: command.request) != nil,
-            replicas(of: command.request.key, &context).isServedHere,
-            case .done = attempt(command, isCleared: false, Turn(), &store, &context)
-        else { return false }
-        return true
     }
 
     /// Queues a command behind others of its connection.

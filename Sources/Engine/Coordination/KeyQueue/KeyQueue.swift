@@ -56,6 +56,9 @@ struct KeyLane: Sendable {
 
     let queue: QueueID
     let source: RequestSource
+    /// Whether it is for the steps of transactions that have their lock. They must not wait behind
+    /// commands that wait for that lock.
+    let isExempt: Bool
     var commands = SlabList<QueueEntry>()
     var wait = Wait.nothing
     /// Commands up to this sequence number are *cleared*: they have passed the epoch gate, held

@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -75,10 +76,16 @@ struct KeyQueues: Sendable {
     @inline(__always)
     func lane(for request: Request) -> LaneID? {
         guard let queue = queue(of: request.key) else { return nil }
-        let source = request.origin.source
+        let (source, isExempt) = (request.origin.source, Self.isExempt(request))
         return laneIndex.first(hash: Self.hash(queue, source)) {
-            lanes[$0].queue == queue && lanes[$0].source == source
+            lanes[$0].queue == queue && lanes[$0].source == source && lanes[$0].isExempt == isExempt
         }
+    }
+
+    @inline(__always)
+    private static func isExempt(_ request: Request) -> Bool {
+        if injected(.queuesStepsBehindWaiters) { return false }
+        return request.locking == .exempt
     }
 
     /// All lanes, in the order in which their heads arrived. Scans the slab.
@@ -121,7 +128,8 @@ struct KeyQueues: Sendable {
     mutating func openLane(for request: Request) -> LaneID {
         let queue = queue(of: request.key) ?? openQueue(request.key)
         let source = request.origin.source
-        let lane = lanes.insert(KeyLane(queue: queue, source: source))
+        let lane = lanes.insert(
+            KeyLane(queue: queue, source: source, isExempt: Self.isExempt(request)))
         laneIndex.insert(lane, hash: Self.hash(queue, source))
         queues[queue].laneCount += 1
         return lane
