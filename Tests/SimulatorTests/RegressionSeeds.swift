@@ -95,5 +95,7 @@ enum RegressionSeeds {
         2_200_000_601,
         // A home that had evicted its key did not repeat a turn that had come too early.
         2_200_001_194,
+        // A transaction got a lock that it had requested before its driver restarted.
+        2_400_000_345,
     ]
 }

@@ -49,6 +49,8 @@ struct Coordination: Sendable {
     /// The keys that `Transaction`s hold through this shard. Looked up, or iterated in sorted
     /// order.
     var branches: [ObjectKey: Branch] = [:]
+    /// When each peer last became unreachable. Looked up and never iterated.
+    var driversLostNs: [NodeNumber: UInt64] = [:]
     var recentClaims = RecentClaims()
     var stalledPeers = StalledPeers()
     var forwarding = Forwarding()

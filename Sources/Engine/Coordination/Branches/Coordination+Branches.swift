@@ -43,12 +43,14 @@ extension Coordination {
 
     /// The round of a `begin` has its locks.
     mutating func beginBranch(
-        for request: Request, _ result: ReadRound.Result, _ store: inout ReplicaStore,
+        for command: PendingCommand, _ result: ReadRound.Result, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        let request = command.request
         guard let claim = request.claim else { fatalError("the command claims nothing") }
         let driver = claim.id.driver
-        guard branches[request.key] == nil,
+        // A driver that has restarted while the command waited would never end the branch.
+        guard branches[request.key] == nil, command.arrivedNs >= driversLostNs[driver] ?? 0,
             driver == context.routing.node || context.routing.canReach(driver)
         else { return respond(to: request.origin, TransactionStep.lost, &context) }
         context.counters.branches += 1

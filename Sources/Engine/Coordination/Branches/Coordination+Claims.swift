@@ -183,6 +183,7 @@ extension Coordination {
     mutating func dropBranches(
         ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        driversLostNs[node] = context.now.monotonicNs
         for branch in sortedBranches where branch.id.driver == node && !branch.isPrepared {
             endBranch(of: branch.key, mayCommit: false, &store, &context)
         }

@@ -233,7 +233,7 @@ extension Coordination {
             let command = queues[id].command
             let request = command.request
             if request.locking == .claims {
-                beginBranch(for: dequeue(id).request, result, &store, &context)
+                beginBranch(for: dequeue(id), result, &store, &context)
                 continue
             }
             if request.locking == .kept, request.needsLock(result.replicas) { break }
