@@ -341,7 +341,7 @@ let package = Package(
             "ClusterTests",
             [
                 "Essentials", "Hashing", "Histories", "MartletClient", "PeerProtocol", "Platform",
-                "RESP", "TestSupport",
+                "RESP", "Simulator", "TestSupport",
             ],
             data: ["Clients", "Programs"]),
         tests(

@@ -24,6 +24,8 @@ public protocol AdminBackend: Sendable {
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
+    func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
+        -> KeyspaceReport
     /// What it would mean to go on without these members, named by numbers or ids.
     func planRemoval(_ removal: Removal, of words: [String]) throws(AdminError) -> RemovalReport
     /// Goes on without them, and returns once that is decided.

@@ -9,6 +9,9 @@ extension AdminRouter {
         _ request: HTTPRequest, _ method: String
     ) throws(AdminError) -> HTTPResponse {
         guard method != "GET" else { return .json(try backend.keyspaces().json) }
+        if method == "PUT", let number = request.parameter("database") {
+            return try setDatabase(number, request.body)
+        }
         guard let prefix = request.parameter("prefix") else {
             throw .refused("missing parameter 'prefix': use /v1/keyspaces?prefix=…")
         }
@@ -30,6 +33,23 @@ extension AdminRouter {
             let text = mode.mode?.rawValue ?? "DEFAULT"
             log.info("keyspace mode changed", ["prefix": prefixText, "mode": .text(text)])
         }
+        return .json(report.json)
+    }
+
+    private func setDatabase(_ number: [UInt8], _ body: [UInt8]) throws(AdminError) -> HTTPResponse
+    {
+        guard let database = Int64(decimal: number).flatMap({ Database($0) }) else {
+            throw .refused("'database' must be 0 to \(Database.count - 1)")
+        }
+        let (quorums, n, mode) = try policy(in: body)
+        guard quorums == Quorums(), n == nil, mode == .default || mode == .mode(.linearizable)
+        else {
+            throw .refused("a database takes only mode=linearizable or mode=DEFAULT")
+        }
+        let report = try backend.setDatabase(database, isLinearizable: mode != .default)
+        let text = mode?.mode?.rawValue ?? "DEFAULT"
+        log.info(
+            "database mode changed", ["database": .integer(database.index), "mode": .text(text)])
         return .json(report.json)
     }
 
@@ -73,7 +93,7 @@ extension AdminRouter {
     private func mode(_ text: String) throws(AdminError) -> Keyspace.Mode {
         if text.uppercased() == "DEFAULT" { return .default }
         guard let mode = ConsistencyMode(rawValue: text.lowercased()) else {
-            throw .refused("'mode' must be ordered, available or DEFAULT")
+            throw .refused("'mode' must be ordered, available, linearizable or DEFAULT")
         }
         return .mode(mode)
     }

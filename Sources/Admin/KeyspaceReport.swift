@@ -17,6 +17,9 @@ public struct KeyspaceReport: Sendable {
     public var settingsByN: (@Sendable (Int) -> QuorumReport)?
     /// Whether there is a plan: keys may not have their n yet.
     public var isMoving: Bool
+    public var linearizableDatabases: [Database] = []
+    /// Nil unless keys are entering or leaving `linearizable` mode.
+    public var modeChange: Linearizable.Stage?
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -33,12 +36,13 @@ public struct KeyspaceReport: Sendable {
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
     ///                     "mode"}],
-    ///      "moving"}
+    ///      "moving", "linearizable_databases", "mode_change"}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
     /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
+    /// `mode_change` is `draining`, `handoff`, `comparing` or null.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
@@ -48,6 +52,8 @@ public struct KeyspaceReport: Sendable {
                 settings.json.members + [doubt, JSON.Member("mode", .string(mode.rawValue))]),
             "keyspaces": .array(keyspaces.map { row($0) }),
             "moving": .bool(isMoving),
+            "linearizable_databases": .array(linearizableDatabases.map { .integer($0.index) }),
+            "mode_change": modeChange.map { .string($0.name) } ?? .null,
         ]
     }
 

@@ -20,6 +20,9 @@ public struct Actor: RawRepresentable, Hashable, Comparable, Sendable {
         rawValue = UInt64(node.rawValue) << 48 | epochMs
     }
 
+    /// Writes all linearizable keys. No node has its number, and its counters skip.
+    public static let log = Actor(node: NodeNumber(rawValue: 0), epochMs: 1)
+
     public var node: NodeNumber { NodeNumber(rawValue: UInt16(rawValue >> 48)) }
     public var epochMs: UInt64 { rawValue & Self.epochMsMax }
 

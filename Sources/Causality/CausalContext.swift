@@ -119,6 +119,13 @@ public struct CausalContext: Hashable, Sendable {
         }
     }
 
+    /// Inserts `dot` and all earlier dots of its actor.
+    public mutating func insert(through dot: Dot) {
+        guard counter(of: dot.actor) < dot.counter else { return }
+        setCounter(dot.counter, of: dot.actor)
+        absorbExceptions()
+    }
+
     /// The union of both sets.
     public mutating func merge(_ other: CausalContext) {
         if entries.isEmpty && exceptions.isEmpty {

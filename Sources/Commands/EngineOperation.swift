@@ -12,6 +12,8 @@ public enum EngineOperation: Sendable, Equatable {
     /// For `WATCH`: a number that changes with every write to the key.
     case version
     case idleTime
+    /// `FENCE`: the key's fencing token, if it has this value.
+    indirect case fencingToken(ifEqual: [UInt8]?)
     /// The commands between `MULTI` and `EXEC`.
     indirect case transaction(SlotTransaction)
     indirect case step(TransactionStep)

@@ -12,6 +12,17 @@ public struct TransactionID: Hashable, Comparable, Sendable {
         self.serial = serial
     }
 
+    private static let linearizableBit: UInt64 = 1 << 62
+
+    /// Whether it uses linearizable keys, so that its decision is linearizable too.
+    public var isLinearizable: Bool {
+        get { serial & Self.linearizableBit != 0 }
+        set { serial = newValue ? serial | Self.linearizableBit : serial & ~Self.linearizableBit }
+    }
+
+    /// The keys in the system database that hold such decisions begin with this.
+    public static let linearizableDecisions = Array("logged-".utf8)
+
     public static func < (left: Self, right: Self) -> Bool {
         (left.driver, left.run, left.serial) < (right.driver, right.run, right.serial)
     }

@@ -209,6 +209,28 @@ public enum InjectedBug: CaseIterable, Sendable {
     case reroutesSteps
     /// A transaction's commit is queued behind a command that waits for its lock.
     case queuesStepsBehindWaiters
+    /// A leader applies an entry before a majority has it.
+    case appliesUncommitted
+    /// A leader answers reads without confirming its ballot.
+    case readsWithoutConfirming
+    /// A new leader serves before a majority has taken its log.
+    case servesBeforeEmptyEntry
+    /// A new leader ignores the logs in the promises.
+    case adoptsOwnLog
+    /// A new leader does not look for entries that have left the log.
+    case trustsOwnStore
+    /// A follower acknowledges entries before they are durable.
+    case acknowledgesUnsynced
+    /// A move ends before the new replicas have the partition's log.
+    case movesWithoutLog
+    /// A restored replica counts in the majorities of logs at once.
+    case countsRestoredReplica
+    /// A reply depends on an expiry that is not in the log.
+    case expiresWithoutLogging
+    /// A new leader does not lock the keys of prepared transactions.
+    case forgetsIntents
+    /// A new leader takes its write counter from its own clock alone.
+    case restartsCounters
     /// A replica completes a patch although it lacks the writes before it.
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.

@@ -18,6 +18,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let databases = collections
     /// Lock messages, and a keyspace's mode.
     public static let orderedMode = collections
+    /// Partition logs: their messages and records, and `Linearizable` in the topology.
+    public static let linearizableMode = collections
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -65,6 +67,7 @@ extension TopologyChange {
     public var requiredLevel: FeatureLevel {
         switch self {
         case .setKeyspace(_, _, _, .some): .orderedMode
+        case .setDatabase: .linearizableMode
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

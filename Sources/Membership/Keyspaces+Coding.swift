@@ -9,7 +9,8 @@ internal import MartletPlacement
 //     field:      tag (1), value
 //                 1 r, 2 w, 3 pr, 4 pw, 5 dw    a quorum's code (1): see Quorum.swift
 //                 6 n                           the number (1); in a change, 0 for the cluster's
-//                 7 mode                        1 ordered, 2 available; in a change, 0 for none
+//                 7 mode                        1 ordered, 2 available, 3 linearizable;
+//                                               in a change, 0 for none
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -58,7 +59,9 @@ extension Policy {
     private static let nTag: UInt8 = 6
     private static let modeTag: UInt8 = 7
     /// By their codes.
-    private static let modes: [Keyspace.Mode] = [.default, .mode(.ordered), .mode(.available)]
+    private static let modes: [Keyspace.Mode] = [
+        .default, .mode(.ordered), .mode(.available), .mode(.linearizable),
+    ]
 
     func encode(into bytes: inout [UInt8]) {
         let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }

@@ -90,10 +90,3 @@ public struct Keyspaces: Hashable, Sendable {
         return all.lazy.compactMap { $0.defect(n: n) }.first
     }
 }
-
-extension Topology {
-    /// The mode of a key at a node with this setting. Older builds know no locks.
-    public func mode(of key: [UInt8], otherwise setting: ConsistencyMode) -> ConsistencyMode {
-        featureLevel < .orderedMode ? .available : keyspaces.mode(of: key) ?? setting
-    }
-}

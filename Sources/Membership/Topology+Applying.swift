@@ -53,7 +53,9 @@ extension Topology {
         case .replicate(let n): try next.replicate(n)
         case .steer(let order, let number): try next.steer(order, plan: number)
         case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
+        case .setDatabase(let database, let isOn): next.set(database, isLinearizable: isOn)
         }
+        try next.noteModes(since: self)
         // Who was given up before may yet hold something by the table.
         let isPlanned = !change.forgotten.contains { id in
             member(id: id).map { (goal ?? placement).members.contains($0.number) } ?? false

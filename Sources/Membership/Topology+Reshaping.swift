@@ -15,7 +15,11 @@ extension Topology {
         do throws(TopologyRefusal) {
             if case .split(let partitions) = change { try next.split(into: partitions) }
             if case .replicate(let n) = change { try next.replicate(n) }
+            if case .setDatabase(let database, let isOn) = change {
+                next.set(database, isLinearizable: isOn)
+            }
             try next.take(keyspaces(after: change))
+            try next.noteModes(since: self)
             return nil
         } catch {
             return error

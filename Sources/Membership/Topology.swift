@@ -48,6 +48,7 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var featureLevel = FeatureLevel.initial
     /// The ACL users. Empty below feature level 2.
     public internal(set) var users = UserRecords()
+    public internal(set) var linearizable = Linearizable()
 
     /// The topology of a new cluster of one.
     ///
@@ -87,6 +88,7 @@ public struct Topology: Hashable, Sendable {
         next.placement = .solve(partitions: partitions, n: n, members: [Capacity(first)])
         next.flushStamp = before.flushStamp
         next.keyspaces = before.keyspaces
+        next.linearizable.change = nil
         next.tiers.counts = next.wantedCounts
         return next
     }

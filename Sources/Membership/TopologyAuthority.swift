@@ -148,6 +148,7 @@ public struct TopologyAuthority: Sendable {
         if case .ticked = event {
             resendIfDue(now: now, into: &effects)
             commitIfSettled(now: now, into: &effects)
+            advanceModes(into: &effects)
             moveOn(now: now, into: &effects)
         }
     }
@@ -179,6 +180,15 @@ public struct TopologyAuthority: Sendable {
         guard 4 * staying <= 3 * busy.count || now.monotonicNs >= gatheringNs else { return }
         (mayMoveOn, gatheringNs) = (false, now.monotonicNs + Self.gatherNs)
         append(next, nil, into: &effects)
+    }
+
+    private mutating func advanceModes(into effects: inout [AuthorityEffect]) {
+        guard topology.linearizable.change != nil else { return }
+        let awaited = topology.modeChangeAwaits(absent: absent) { progress[$0] }
+        for node in awaited { effects.append(.inquire(node)) }
+        if case .idle = work, awaited.isEmpty {
+            append(topology.advancingModes(), nil, into: &effects)
+        }
     }
 
     /// Nodes that are started together make one plan, so that nothing moves twice.

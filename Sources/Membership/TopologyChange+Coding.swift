@@ -21,6 +21,7 @@ internal import MartletPlacement
 //     14 finalize        feature level (1)
 //     15 set user        update (see UserRecords.swift)
 //     16 delete users    count (varint), names (varint size and bytes each)
+//     17 set database    its number (1), whether it is linearizable (1)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -42,6 +43,7 @@ extension TopologyChange {
         case finalize = 14
         case setUser = 15
         case deleteUsers = 16
+        case setDatabase = 17
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -89,6 +91,8 @@ extension TopologyChange {
             bytes.append(Kind.replicate.rawValue)
             bytes.appendVarint(UInt64(clamping: n))
         case .finalize(let level): bytes += [Kind.finalize.rawValue, level.rawValue]
+        case .setDatabase(let database, let isLinearizable):
+            bytes += [Kind.setDatabase.rawValue, database.number, isLinearizable ? 1 : 0]
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -138,6 +142,9 @@ extension TopologyChange {
             self = .steer(order, plan: try reader.readVarint())
         case .split: self = .split(partitions: Int(clamping: try reader.readVarint()))
         case .replicate: self = .replicate(n: Int(clamping: try reader.readVarint()))
+        case .setDatabase:
+            guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
+            self = .setDatabase(database, isLinearizable: try reader.readByte() != 0)
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

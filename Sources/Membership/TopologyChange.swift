@@ -29,6 +29,8 @@ public enum TopologyChange: Hashable, Sendable {
         prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
+    /// Makes all keys of a database linearizable, or leaves their modes to keyspaces and settings.
+    case setDatabase(Database, isLinearizable: Bool)
     /// Raises the cluster's feature level, once every member has durably committed to it.
     case finalize(FeatureLevel)
     /// Creates or replaces an ACL user, unless it has changed since the update's base.
@@ -45,7 +47,7 @@ public enum TopologyChange: Hashable, Sendable {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .finalize, .setUser, .deleteUsers:
+            .finalize, .setUser, .deleteUsers, .setDatabase:
             false
         }
     }
@@ -76,7 +78,8 @@ extension Topology {
             }
         case .setKeyspace(let prefix, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
-        case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers: false
+        case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase:
+            false
         }
     }
 

@@ -7,6 +7,7 @@ internal import MartletEssentials
 //
 //     1 feature level    level (1)
 //     2 users            see UserRecords.swift
+//     3 linearizable     see Linearizable.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -18,11 +19,13 @@ internal import MartletEssentials
 enum TopologySection: Hashable, Sendable {
     case featureLevel(FeatureLevel)
     case users(UserRecords)
+    case linearizable(Linearizable)
 
     private var tag: UInt8 {
         switch self {
         case .featureLevel: 1
         case .users: 2
+        case .linearizable: 3
         }
     }
 
@@ -30,6 +33,7 @@ enum TopologySection: Hashable, Sendable {
         switch self {
         case .featureLevel(let level): bytes.append(level.rawValue)
         case .users(let users): users.encode(into: &bytes)
+        case .linearizable(let keys): keys.encode(into: &bytes)
         }
     }
 
@@ -42,6 +46,7 @@ enum TopologySection: Hashable, Sendable {
             }
             self = .featureLevel(level)
         case 2: self = .users(try UserRecords(from: &reader))
+        case 3: self = .linearizable(try Linearizable(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -75,6 +80,7 @@ extension Topology {
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
+            + (linearizable.isUsed ? [.linearizable(linearizable)] : [])
     }
 
     mutating func set(_ sections: [TopologySection]) {
@@ -82,6 +88,7 @@ extension Topology {
             switch section {
             case .featureLevel(let level): featureLevel = max(featureLevel, level)
             case .users(let records): users = records
+            case .linearizable(let keys): linearizable = keys
             }
         }
     }

@@ -18,6 +18,7 @@ private enum Kind {
     static let hintsWanted: UInt8 = 10
     static let tree: UInt8 = 11
     static let cellsWanted: UInt8 = 12
+    static let log: UInt8 = 13
     static let epochWanted: UInt8 = 16
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
@@ -65,6 +66,9 @@ extension PeerMessage {
             bytes.appendVarint(id)
             key.encode(into: &bytes)
             bytes.appendSized(query)
+        case .log(let message):
+            bytes.append(Kind.log)
+            message.encode(into: &bytes)
         case .wait(let message):
             bytes.append(Kind.wait)
             message.encode(into: &bytes)
@@ -180,7 +184,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .cellsWanted, .wrote,
+            .wait, .log, .cellsWanted, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -242,6 +246,7 @@ extension PeerMessage {
         case Kind.cellsWanted:
             let key = try PeerKey(from: &reader)
             self = .cellsWanted(id: id, key: key, query: try reader.readSized())
+        case Kind.log: self = .log(try LogMessage(kind: id, from: &reader))
         case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
         case Kind.forward:
             let consistency = try PeerConsistency(from: &reader)

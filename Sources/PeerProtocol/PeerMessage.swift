@@ -39,6 +39,8 @@ public enum PeerMessage: Sendable, Equatable {
     case cellsWanted(id: UInt64, key: PeerKey, query: [UInt8])
     /// About a blocked client, in either direction. From feature level 3 on.
     indirect case wait(WaitMessage)
+    /// About a partition's log, in either direction. From feature level 3 on.
+    indirect case log(LogMessage)
     /// Coordinate this command; answer `forwarded`.
     case forward(id: UInt64, consistency: PeerConsistency, arguments: [[UInt8]])
     /// Carry out this command, which asks about what the receiver holds; answer `executed`.
@@ -72,7 +74,7 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .cellsWanted, .wait, .hintsKept, .epochTold, .executed, .control:
+            .lock, .unlock, .cellsWanted, .wait, .log, .hintsKept, .epochTold, .executed, .control:
             nil
         }
     }
@@ -87,7 +89,7 @@ public enum PeerMessage: Sendable, Equatable {
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _):
             id == 0 ? nil : id
-        case .unlock, .wait, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
+        case .unlock, .wait, .log, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
             .handedOver,
             .hintsKept,
             .treeTold,
@@ -103,7 +105,7 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .cellsWanted, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .unlock, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree, .treeTold,
             .epochWanted,
             .execute,
             .wrote,
@@ -132,7 +134,7 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .cellsWanted, .wait, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .unlock, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree, .treeTold,
             .epochWanted,
             .execute,
             .wrote,

@@ -4,4 +4,9 @@ public enum ConsistencyMode: String, CaseIterable, Hashable, Sendable {
     case ordered
     /// No locks: commands at different coordinators race, and their writes merge.
     case available
+    /// Commands go through their partition's replicated log. A minority refuses them.
+    case linearizable
+
+    /// The modes that a node's setting may name. Nodes must agree on which keys are linearizable.
+    public static let ofNodes = [ordered, available]
 }

@@ -8,7 +8,7 @@ public enum Family: UInt32, CaseIterable, Sendable {
     /// What clients stored: one record a cell, position first. It is RocksDB's default family,
     /// whose records are the cheapest to write: they carry no family id.
     case objects = 0
-    /// Facts about this node: few, small, and read at start.
+    /// Facts about this node: few, small, and read at start. Also the partition logs.
     case meta = 1
     /// What other nodes have missed: written while they are away, and removed when they are back.
     /// Apart from the objects, so that this churn does not make their reads slower.

@@ -1,3 +1,5 @@
+internal import MartletPlacement
+
 extension Setting {
     static let replication: [Setting] = [
         Setting(
@@ -56,7 +58,9 @@ extension Setting {
             interval.
             """),
         Setting(
-            .replication, "consistency-mode", \.consistencyMode, Choice(), default: "ordered",
+            .replication, "consistency-mode", \.consistencyMode,
+            Choice(among: ConsistencyMode.ofNodes),
+            default: "ordered",
             agreement: .same,
             "whether commands on a key exclude each other across nodes",
             """

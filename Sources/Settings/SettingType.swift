@@ -210,12 +210,14 @@ struct TimeSpan: SettingType {
 /// One of the named cases of an enumeration.
 struct Choice<Option>: SettingType
 where Option: RawRepresentable<String> & CaseIterable & Sendable {
-    private var names: [String] { Option.allCases.map(\.rawValue) }
+    var among = Array(Option.allCases)
+
+    private var names: [String] { among.map(\.rawValue) }
 
     var placeholder: String { names.joined(separator: "|") }
     var rule: String { "one of \(names.joined(separator: ", "))" }
 
-    func parse(_ text: String) -> Option? { Option(rawValue: text.lowercased()) }
+    func parse(_ text: String) -> Option? { among.first { $0.rawValue == text.lowercased() } }
     func format(_ value: Option) -> String { value.rawValue }
 }
 

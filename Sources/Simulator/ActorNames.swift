@@ -13,6 +13,7 @@ struct ActorNames {
     private var epochs: [Numberer: [UInt64]] = [:]
 
     mutating func name(_ actor: Actor, key: [UInt8]) -> String {
+        guard actor != .log else { return "log" }
         let numberer = Numberer(key: key, node: actor.node)
         var known = epochs[numberer] ?? []
         if !known.contains(actor.epochMs) {

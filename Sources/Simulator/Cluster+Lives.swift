@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletRecords
 
 /// Starts and ends of nodes.
 extension Cluster {
@@ -89,10 +90,16 @@ extension Cluster {
     private func tellOfDisk(_ index: Int) {
         let (shards, sharding) = (shardCount(index), sharding(of: index))
         let trees = self[index].disk.findTrees(sharding)
+        let logs = LogRecords(
+            self[index].disk.scan(
+                .meta, from: LogRecords.keysStart, to: LogRecords.keysEnd, .unlimited
+            ).records)
+        if logs == nil { violations.append("the records of the logs cannot be read") }
         for shard in 0..<shards {
             let accounts = self[index].disk.hintAccounts(shard: shard, of: sharding)
             post(.hintsFound(accounts), to: index, shard: shard)
             post(.treesFound(trees), to: index, shard: shard)
+            if let logs, !logs.isEmpty { post(.logsFound(logs), to: index, shard: shard) }
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
             if !gaps.isEmpty { post(.unverifiedFound(gaps), to: index, shard: shard) }
         }

@@ -71,6 +71,9 @@ struct DotLedger {
                 }
                 noteWrite(key, dot, object, origin)
             }
+            for entry in object.entries where entry.dot.actor == .log && !isMade(key, entry.dot) {
+                noteWrite(key, entry.dot, object, origin)
+            }
             noteStore(key, object)
         }
         // A write whose dot was made before looks like a merge; so does a removal whose dot was cut

@@ -197,6 +197,7 @@ struct Mail {
             .cellsWanted(_, let key, _):
             return sharding.shard(of: Position(rawValue: key.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))
+        case .log(let message): return sharding.shard(of: Position(rawValue: message.position))
         case .tree(_, let question):
             return sharding.shard(of: Position(rawValue: question.position))
         case .handoff(_, let entries):
@@ -204,10 +205,9 @@ struct Mail {
                 sharding.shard(of: Position(rawValue: $0.key.position))
             } ?? 0
         case .forward(_, _, let arguments):
-            guard case .key(let request) = Invocation.interpret(arguments: arguments) else {
-                return 0
-            }
-            return sharding.shard(of: Position(of: request.key))
+            return KeyRequest.key(ofForwarded: arguments).map {
+                sharding.shard(of: Position(of: $0))
+            } ?? 0
         default: return 0
         }
     }

@@ -22,7 +22,7 @@ extension NodeLoop {
         }
         switch effect {
         case .write(let change):
-            if case .put(.meta, _, _) = change {
+            if case .put(.meta, let key, _) = change, !key.starts(with: LogRecords.keysStart) {
                 cluster.trace.note(.storage, cluster[index].name, "drop all")
             }
             state.changes.append(change)

@@ -193,7 +193,9 @@ struct NodeLoop {
         // A key whose record tells too little gets a dot of its own, which is no write.
         let renewed = after.actorsRenewed - before.actorsRenewed
         let coverings = after.coverings - before.coverings
-        let writes = after.writes - before.writes - standIns + renewed + coverings
+        // A log's writes are stored later, or never.
+        let logged = after.logWrites - before.logWrites
+        let writes = after.writes - before.writes - standIns - logged + renewed + coverings
         guard !effects.isEmpty || writes > 0 else { return }
         note(effects, writes: Int(writes))
         state.effects.append(contentsOf: effects)

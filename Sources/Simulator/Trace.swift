@@ -103,6 +103,7 @@ struct Trace {
             keys[id] = key.bytes
             return "cells of \(Text.show(key.bytes))?"
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
+        case .log(let message): return message.text
         case .wait(let message):
             return "\(message.step) \(Text.show(message.key.bytes)), waiter \(message.waiter)"
         case .hint(let id, let target, let key, let wantsDurability, let record):

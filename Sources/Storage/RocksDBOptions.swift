@@ -19,8 +19,6 @@ internal import MartletRecords
     /// instead of 24.
     static let memtablesPerFlush = 7
     static let memtableBytesMin = 256 << 10
-    /// Facts are few: their memtables need no share of the budget.
-    static let metaMemtableBytes = 256 << 10
     /// Level 0 tables at which it is compacted, and at which writes are slowed down and stopped.
     /// RocksDB's defaults are 20 and 36, of one memtable each.
     static let level0CompactionFiles = 4
@@ -73,9 +71,9 @@ internal import MartletRecords
     static func memtableBytes(_ options: StorageOptions, _ family: Family) -> Int {
         switch family {
         case .objects: max(options.memtableBytes / memtablesMax, memtableBytesMin)
-        case .meta: metaMemtableBytes
         // No hints are written as long as all nodes are up; of trees sixteen bytes a store.
-        case .hints, .trees: max(options.memtableBytes / memtablesMax / 4, memtableBytesMin)
+        // Meta has more than a few records only with partition logs.
+        case .meta, .hints, .trees: max(options.memtableBytes / memtablesMax / 4, memtableBytesMin)
         }
     }
 

@@ -106,7 +106,7 @@ internal import MartletSimulator
         }
         let result = try simulate(first.seed, options, eventsMax: options.events)
         Output.write("\n" + Report.text(of: result))
-        Output.write(
-            "again: martlet-sim --seed \(first.seed)\(options.wantsRaces ? " --races" : "")\n")
+        let drill = options.wantsRaces ? " --races" : options.wantsLogs ? " --linearizable" : ""
+        Output.write("again: martlet-sim --seed \(first.seed)\(drill)\n")
     }
 }

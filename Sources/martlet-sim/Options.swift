@@ -25,6 +25,8 @@ struct Options: Sendable, Equatable {
     var wantsAllPairs = false
     /// Run only each seed's races in a healthy cluster.
     var wantsRaces = false
+    /// Run only each seed's drill of linearizable keys.
+    var wantsLogs = false
     /// The one deliberate bug to hunt for.
     var bug: String?
     /// The file with the seeds that last found each bug.
@@ -53,6 +55,8 @@ struct Options: Sendable, Equatable {
                             restored or copied); with --bug: look for it in these
           --races           only race and block clients, and check that the histories are
                             linearizable and that waiters are served
+          --linearizable    only use linearizable keys under faults, and check that the
+                            histories are strictly serializable
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
@@ -117,6 +121,7 @@ struct Options: Sendable, Equatable {
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
         case "--races": wantsRaces = true
+        case "--linearizable": wantsLogs = true
         case "--all-pairs": wantsAllPairs = true
         case "--help", "-h": wantsHelp = true
         case "--version": wantsVersion = true
@@ -156,7 +161,9 @@ struct Options: Sendable, Equatable {
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
             ("--record", "--seed"), ("--record", "--kind"), ("--races", "--bugs"),
-            ("--races", "--bug"), ("--races", "--all-pairs"),
+            ("--races", "--bug"), ("--races", "--all-pairs"), ("--linearizable", "--races"),
+            ("--linearizable", "--bugs"), ("--linearizable", "--bug"),
+            ("--linearizable", "--all-pairs"),
         ] where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
@@ -184,7 +191,8 @@ struct Options: Sendable, Equatable {
 extension Options {
     /// Runs a seed without an injected bug.
     func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
-        wantsRaces
+        if wantsLogs { return try SimulationResult(logging: seed, eventsMax: eventsMax) }
+        return wantsRaces
             ? try SimulationResult(racing: seed, eventsMax: eventsMax)
             : try SimulationResult(running: seed, eventsMax: eventsMax)
     }

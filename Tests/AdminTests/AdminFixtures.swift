@@ -219,6 +219,14 @@ final class FixedBackend: AdminBackend {
         return KeyspaceReport(epoch: 8, n: 3, settings: Self.settings, keyspaces: [keyspace])
     }
 
+    func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
+        -> KeyspaceReport
+    {
+        var report = try keyspaces()
+        report.linearizableDatabases = isLinearizable ? [database] : []
+        return report
+    }
+
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport {
         try check()
         guard prefix == [0xFF] else { throw .refused("no keyspace has this prefix") }

@@ -157,7 +157,10 @@ import Testing
             ("?prefix=a", "[1]", "the body must set at least one of n, r, w, pr, pw, dw or mode"),
             ("?prefix=a", "{", nil),
             ("?prefix=a", #"{"x": 3}"#, "unknown field 'x': use n, r, w, pr, pw, dw or mode"),
-            ("?prefix=a", #"{"mode": 1}"#, "'mode' must be ordered, available or DEFAULT"),
+            (
+                "?prefix=a", #"{"mode": 1}"#,
+                "'mode' must be ordered, available, linearizable or DEFAULT"
+            ),
             ("?prefix=a", #"{"n": 10}"#, "'n' must be 1 to 9, or DEFAULT"),
             (
                 "?prefix=a", #"{"r": 17}"#,

@@ -167,6 +167,7 @@ extension ClusterScenarios.OrderedModeScenarios {
         _ = try cluster[0].call("INCR", "a")
         #expect(try cluster[0].metric("martlet_lock_rounds_total") > 0)
         let refused = try cluster[0].martletctl("keyspace", "set", "fast:", "mode=quick")
-        #expect(refused.errors.contains("'mode' must be ordered, available or DEFAULT"))
+        #expect(
+            refused.errors.contains("'mode' must be ordered, available, linearizable or DEFAULT"))
     }
 }

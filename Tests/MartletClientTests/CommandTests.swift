@@ -21,7 +21,8 @@ import Testing
     ]
 
     @Test func `every command on data has a function`() async throws {
-        var names = Set(CollectionCase.all.map(\.name))
+        // `fencingToken` needs real nodes: see `LinearizableScenarios`.
+        var names = Set(CollectionCase.all.map(\.name) + ["fence"])
         for item in CommandCase.all { names.insert(try await item.spec().name) }
         for words in CommandCase.all.map({ $0.words.split(separator: " ") })
         where words[0] == "DGLOBAL" { names.insert(words[1].lowercased()) }

@@ -457,11 +457,13 @@ import Testing
             ),
             (
                 ["keyspace"],
-                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX"
+                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
+                    + "database N mode=MODE"
             ),
             (
                 ["keyspace", "set", "a:"],
-                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX"
+                "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
+                    + "database N mode=MODE"
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],

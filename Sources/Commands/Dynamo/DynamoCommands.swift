@@ -46,6 +46,11 @@ enum DynamoCommands {
             summary: "Replace a key with an exported record, keeping its contexts valid",
             run: .key(importRecord)),
         CommandSpec(
+            "fence", arity: -2, group: .martlet, since: "0.2.0", flags: [.readonly, .fast],
+            categories: [.read, .keyspace, .fast], keys: [KeySpec(at: 1, [.readOnly, .access])],
+            complexity: "O(1)", summary: "Get the fencing token of a linearizable key",
+            needsCollections: true, run: .key(fence)),
+        CommandSpec(
             "consistency", arity: -1, group: .martlet, since: "0.1.0",
             flags: [.noscript, .loading, .stale, .fast],
             categories: [.fast, .connection],
@@ -100,6 +105,15 @@ enum DynamoCommands {
 
     private static func export(_: ArgumentList) -> KeyOperation {
         KeyOperation(engine: .dynamoExport, .read, traits: [.noAccess, .showsContext])
+    }
+
+    /// `FENCE key [IFEQ value]`
+    private static func fence(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
+        let options = arguments.arguments(from: 2)
+        let isConditional =
+            options.count == 2 && String(decoding: options[0], as: UTF8.self).uppercased() == "IFEQ"
+        guard options.isEmpty || isConditional else { throw .syntax }
+        return KeyOperation(engine: .fencingToken(ifEqual: options.last), .read, traits: .noAccess)
     }
 
     private static func importRecord(_ arguments: ArgumentList) -> KeyOperation {

@@ -36,7 +36,9 @@ extension Transaction {
             size += record.count
         }
         guard commit.records.count == dirty.count, size <= TransactionStep.recordsSizeMax else {
-            return write(written)
+            guard id.isLinearizable else { return write(written) }
+            let text = "writes at most \(TransactionStep.recordsSizeMax) bytes"
+            return release(.reply(.error("ERR a transaction on linearizable keys " + text)))
         }
         return propose()
     }
@@ -61,7 +63,7 @@ extension Transaction {
         if isProposed, error.outcome == .notDone {
             // Without a majority for the decision, only the driver's own failure can still leave a
             // part of the transaction. That is better than refusing every transaction of this node.
-            if error.code == "NOQUORUM" {
+            if error.code == "NOQUORUM", !id.isLinearizable {
                 commit.retries = 0
                 return write(written)
             }

@@ -92,6 +92,8 @@ public struct Transaction: MultiKeyCommand {
     private var waiting: (requests: [KeyRequest], command: String)?
     private var writtenSize = 0
     private var failures = 0
+    /// Whether it has met a linearizable key.
+    private var needsLog = false
     var commit = Commit()
     var aftermath: Aftermath?
 
@@ -169,6 +171,11 @@ public struct Transaction: MultiKeyCommand {
     private mutating func noteLocked(_ keys: [TransactionKey], _ replies: [Reply])
         -> MultiKeyPlan.Step
     {
+        if replies.contains(TransactionStep.needsLog) {
+            held.subtract(zip(keys, replies).filter { $1 == TransactionStep.needsLog }.map(\.0))
+            needsLog = true
+            return release(.restart)
+        }
         let busy = zip(keys, replies).filter { $1 == TransactionStep.busy }.map(\.0)
         held.subtract(busy)
         if let error = replies.first(where: { $0.isError && $0 != TransactionStep.busy }) {
@@ -293,11 +300,13 @@ public struct Transaction: MultiKeyCommand {
             phase = .unprotected
             return runUnlocked([])
         case .restart:
+            id.isLinearizable = false
             guard id.serial + 1 < options.id.serial + Self.attemptsMax else {
                 let text = "the transaction has met others \(Self.attemptsMax) times"
                 return .finished(.error("TRYAGAIN", .notDone, text))
             }
             id.serial += 1
+            id.isLinearizable = needsLog
             body.restart()
             (dirty, written, waiting, writtenSize, commit) = ([], [], nil, 0, Commit())
             return beginAttempt()

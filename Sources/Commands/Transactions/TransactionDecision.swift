@@ -57,14 +57,14 @@ enum TransactionDecision {
     static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
         let arguments = [name(of: id)] + (writes.map { [encode($0)] } ?? [])
         return request(
-            Operation("martlet.decide", arguments: arguments), id.driver, id.run % stripes)
+            Operation("martlet.decide", arguments: arguments), id.driver, stripe(of: id))
     }
 
     /// Removes the commit records of transactions whose writes are all stored. Only their driver's
     /// node may: it would take a later abort record for the decision.
     static func forget(_ ids: [TransactionID]) -> [KeyRequest] {
-        (0..<stripes).compactMap { stripe in
-            let some = ids.filter { $0.run % stripes == stripe }
+        (0..<2 * stripes).compactMap { stripe in
+            let some = ids.filter { self.stripe(of: $0) == stripe }
             let fields = some.map { [commitTag] + name(of: $0) }
             return some.first.map {
                 request(Operation("HDEL", arguments: fields), $0.driver, stripe)
@@ -73,8 +73,8 @@ enum TransactionDecision {
     }
 
     /// Lists the records of a node's transactions. Pass each reply to `committed(in:)`.
-    static func list(of node: NodeNumber) -> [KeyRequest] {
-        (0..<stripes).map { request(Operation("HKEYS"), node, $0) }
+    static func list(of node: NodeNumber, usesLogs: Bool) -> [KeyRequest] {
+        (0..<(usesLogs ? 2 * stripes : stripes)).map { request(Operation("HKEYS"), node, $0) }
     }
 
     /// The transactions that have a commit record.
@@ -86,14 +86,20 @@ enum TransactionDecision {
         }
     }
 
+    /// Those from `stripes` on are linearizable keys.
+    private static func stripe(of id: TransactionID) -> UInt64 {
+        id.run % stripes + (id.isLinearizable ? stripes : 0)
+    }
+
     private static func request(_ operation: Operation, _ node: NodeNumber, _ stripe: UInt64)
         -> KeyRequest
     {
         var consistency = ConsistencyOverride()
         (consistency.quorums.r, consistency.quorums.pr) = (.quorum, .quorum)
         (consistency.quorums.w, consistency.quorums.pw) = (.quorum, .quorum)
+        let prefix = stripe < stripes ? [] : TransactionID.linearizableDecisions
         return KeyRequest(
-            key: Array("decisions:\(node.rawValue):\(stripe)".utf8), operation: operation,
+            key: prefix + Array("decisions:\(node.rawValue):\(stripe)".utf8), operation: operation,
             consistency: consistency, database: .system)
     }
 

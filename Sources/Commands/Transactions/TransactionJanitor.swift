@@ -28,11 +28,12 @@ public struct TransactionJanitor: Sendable {
     private static let countMax = 1 << 16
     private static let runningMax = 64
     private static let forgottenAtOnceMax = 1024
-    /// Of another node's transaction. Its locks here go after that.
+    /// Of another node's transaction. Its locks here go after that, unless they are linearizable.
     private static let failuresMax = 8
     private static let forgetPauseNs: UInt64 = 100_000_000
 
     private var lastID: TransactionID
+    private let usesLogs: Bool
     private var recoveries: [Recovery] = []
     private var finished: [TransactionID] = []
     private var forgetDueNs: UInt64 = 0
@@ -43,7 +44,9 @@ public struct TransactionJanitor: Sendable {
 
     /// - Parameter run: different for each run of the node.
     /// - Parameter sweeps: whether the last run may have stopped during a transaction.
-    public init(node: NodeNumber, run: UInt64, loop: Int, sweeps: Bool) {
+    /// - Parameter usesLogs: whether such a transaction may have been linearizable.
+    public init(node: NodeNumber, run: UInt64, loop: Int, sweeps: Bool, usesLogs: Bool = false) {
+        self.usesLogs = usesLogs
         lastID = TransactionID(driver: node, run: run << 8 | UInt64(loop & 0xFF), serial: 0)
         (isSweeping, sweepDueNs) = (sweeps, sweeps ? 0 : nil)
     }
@@ -79,8 +82,8 @@ public struct TransactionJanitor: Sendable {
         var jobs: [(job: Job, plan: MultiKeyPlan)] = []
         if let dueNs = sweepDueNs, dueNs <= nowNs {
             sweepDueNs = .max
-            jobs.append(
-                (.sweep, MultiKeyPlan(Requests(TransactionDecision.list(of: lastID.driver)))))
+            let lists = TransactionDecision.list(of: lastID.driver, usesLogs: usesLogs)
+            jobs.append((.sweep, MultiKeyPlan(Requests(lists))))
         }
         var room = Self.runningMax - recoveries.count { $0.dueNs == .max }
         for index in recoveries.indices where room > 0 && recoveries[index].dueNs <= nowNs {
@@ -130,7 +133,8 @@ public struct TransactionJanitor: Sendable {
         }
         recoveries[index].failures += 1
         let recovery = recoveries[index]
-        guard !hasFailed || !recovery.isOwn && recovery.failures > Self.failuresMax else {
+        let mayGiveUp = !recovery.isOwn && !id.isLinearizable
+        guard !hasFailed || mayGiveUp && recovery.failures > Self.failuresMax else {
             recoveries[index].dueNs = nowNs + 10_000_000 << min(recovery.failures, 7)
             return nil
         }

@@ -34,6 +34,9 @@ public struct TransactionStep: Sendable, Equatable {
     public static let unavailable = Reply.error(
         "TXUNAVAILABLE", .notDone, "too few primaries of a key can be reached")
 
+    /// The key is linearizable, and the transaction's ID is not.
+    public static let needsLog = Reply.error("TXLOG", .notDone, "the key is linearizable")
+
     /// The most bytes of records that a decision holds.
     public static let recordsSizeMax = 16 << 20
 
@@ -155,7 +158,7 @@ extension Operation {
     /// False for the operations that work with a key's causal context.
     public var mayRunInTransaction: Bool {
         switch engineOperation {
-        case nil, .version, .idleTime: true
+        case nil, .version, .idleTime, .fencingToken: true
         case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .transaction,
             .step,
             .optimisticRead:

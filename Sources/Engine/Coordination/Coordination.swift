@@ -51,6 +51,7 @@ struct Coordination: Sendable {
     var branches: [ObjectKey: Branch] = [:]
     /// When each peer last became unreachable. Looked up and never iterated.
     var driversLostNs: [NodeNumber: UInt64] = [:]
+    var logs = PartitionLogs()
     var recentClaims = RecentClaims()
     var stalledPeers = StalledPeers()
     var forwarding = Forwarding()
@@ -133,6 +134,7 @@ struct Coordination: Sendable {
         reads.latencies.add(node)
         forwarding.latencies.add(node)
         forwarding.clocks.forget(node)
+        noteLogsReachable(node, context.routing.partitioning)
         gate.noteLinkOpened(to: node, &context)
     }
 
@@ -175,7 +177,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff, .wait, .cellsWanted,
+            .handoff, .wait, .log, .cellsWanted,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
@@ -210,6 +212,7 @@ struct Coordination: Sendable {
         stalledPeers.tick(nowNs: context.now.monotonicNs)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
+        if context.routing.linearizable.isUsed { tickLogs(&store, &context) }
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)
         }
@@ -251,9 +254,12 @@ extension Coordination {
     @inline(__always) var isTransactionDue: Bool { transactions.isDue }
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
-        commandCount > 0 || !transactions.isEmpty || !branches.isEmpty
+        commandCount > 0 || !transactions.isEmpty || !branches.isEmpty || logs.lockCount > 0
     }
-    @inline(__always) var writesCount: Int { writes.rounds.count + queues.clearedWritesCount }
+    @inline(__always) var writesCount: Int {
+        writes.rounds.count + queues.clearedWritesCount
+            + logs.active.count { logs.all[$0.index].replica.contains { _, _ in true } }
+    }
     @inline(__always) var writeBytes: Int { writes.bytes }
     @inline(__always) var confirmedUntilNs: UInt64 { gate.openUntilNs }
     @inline(__always) var latestBeginNs: UInt64 { forwarding.latestBeginNs }
@@ -277,6 +283,7 @@ extension Coordination {
             ("forwarded commands", forwarding.requests.count == 0),
             ("transactions", transactions.isEmpty && pinnedSlots.isEmpty && branches.isEmpty),
             ("locks", keptLocks.isEmpty && keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
+            ("partition logs", logs.replyCount == 0 && logs.lockCount == 0),
             ("repeated commands", undone.isEmpty && repeated.isEmpty),
         ].filter { !$0.1 }.map(\.0)
     }
@@ -298,6 +305,6 @@ extension Coordination: InFlightRequests {
 
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         writes.rounds.least { $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max }
-            <= min(startedNs, .max - 1)
+            <= min(startedNs, .max - 1) || isLogging(in: positions, startedNs: startedNs)
     }
 }

@@ -38,6 +38,24 @@ enum CoordinationError {
         "OVERLOADED", .notDone, "commands on large values had their turn before this one")
     static let overtaken = Reply.error(
         "OVERLOADED", .notDone, "the command was not carried out, and those after it may have been")
+    static let noLeader = Reply.error(
+        "NOQUORUM", .notDone,
+        "the key is linearizable, and no majority of its replicas has a leader")
+    static let logBusy = Reply.error(
+        "TRYAGAIN", .notDone,
+        "the key has waited too long for a leader, a transaction or a change of its mode")
+    static let blockNotAtomic = Reply.error(
+        "ERR this MULTI block cannot run on linearizable keys: it is too large, or has a command "
+            + "that uses causal contexts or no key")
+    static let counterForged = Reply.error(
+        "ERR the key has a forged causal context: delete it in another mode, and await its purge"
+    )
+
+    static func uncommitted(isWrite: Bool) -> Reply {
+        .error(
+            "NOQUORUM", isWrite ? .unknown : .notDone,
+            "no majority has confirmed the key's leader in time")
+    }
 
     /// - Parameter mayHaveRun: always true for a write that a peer has forwarded. A peer of release
     ///   fe9185f passes this error on for a whole `MSET`, also after writing other keys.

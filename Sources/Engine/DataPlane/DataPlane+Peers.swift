@@ -20,6 +20,8 @@ extension DataPlane {
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
+        case .log(let message):
+            coordination.receive(message, from: node, link: link, header, &store, &context)
         case .handoff, .tree, .hintsWanted:
             maintenance.serve(
                 message, from: node, link: link, header, coordination, &store, &context)

@@ -73,6 +73,9 @@ extension DataPlane {
             maintenance: maintenance, inFlight: coordination, store: store, context: context)
     }
 
+    /// Takes time linear in the number of partitions.
+    public var logStatistics: LogStatistics { LogStatistics(coordination.logs) }
+
     /// What a page of `scan` need not read of this shard's partitions.
     public func skips(of scan: PageScan) -> ScanSkips {
         ScanSkips(scan, store.trees.whole, store.vnodes, context)

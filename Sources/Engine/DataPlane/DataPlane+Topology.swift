@@ -18,11 +18,13 @@ extension DataPlane {
         let split = context.routing.split(by: topology)
         if let split {
             store.split(split, &context)
+            coordination.logs.split(split)
             maintenance.split(split, &store, &context)
         }
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
         blocking.noteRoutingChange()
+        coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if !change.isEmpty {
             interrupt(change)

@@ -100,9 +100,11 @@ public struct DataPlane: Sendable {
             store.recount(partition, found, &context)
         case .hintsFound(let accounts): store.hints.start(with: accounts, &context)
         case .treesFound(let trees): maintenance.start(with: trees, &store, &context)
+        case .logsFound(let found): coordination.logs.restore(found, &context)
         case .unverifiedFound(let names): maintenance.noteUnverified(names, &store, &context)
         case .rolledBack: maintenance.noteRollback(&store, &context)
         case .corruptionFound(let partitions, let keys):
+            for partition in partitions { coordination.distrustStore(of: partition, &context) }
             maintenance.noteCorruption(in: partitions, keys: keys, &store, &context)
         case .maintenanceSettingsChanged(let periodNs, let scrubNs, let purgeRestNs):
             maintenance.configure(
@@ -158,7 +160,10 @@ public struct DataPlane: Sendable {
         blocking.noteRoutingChange()
         // A stalled process closes no connection.
         if liveness == .dead { noteLost(on: node) }
-        if liveness == .alive { maintenance.noteReachable(node, &store, &context) }
+        if liveness == .alive {
+            coordination.noteLogsReachable(node, context.routing.partitioning)
+            maintenance.noteReachable(node, &store, &context)
+        }
     }
 
     private mutating func noteLost(on node: NodeNumber) {

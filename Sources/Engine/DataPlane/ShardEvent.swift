@@ -64,6 +64,8 @@ public enum ShardEvent: Sendable {
     case hintsFound([HintAccountRecord])
     /// The stored Merkle trees. The second event.
     case treesFound(FoundTrees)
+    /// The stored partition logs, if there are any. It precedes all messages and commands.
+    indirect case logsFound(LogRecords)
     /// Partitions found unverified at startup.
     case unverifiedFound([PartitionName])
     /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is

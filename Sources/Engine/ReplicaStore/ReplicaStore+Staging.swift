@@ -57,3 +57,37 @@ extension ReplicaStore {
         if mayBeMerged, let dot = staged.lastDot { dots.noteInDoubt(ownEpochMs: dot.actor.epochMs) }
     }
 }
+
+/// Writes to linearizable keys, which are stored once their log has committed them.
+extension ReplicaStore {
+    /// - Parameter object: the key's state if that is ahead of the store.
+    mutating func copyForLog(_ handle: CacheHandle, as object: Object?) -> StagedObject {
+        withEntry(handle) { cached in
+            var entry = CacheEntry(key: cached.key, object: object ?? cached.object)
+            (entry.usedSeconds, entry.size) = (cached.usedSeconds, cached.size)
+            return StagedObject(
+                base: entry.object, entry: entry, isBaseSpilled: cached.spill != nil)
+        }
+    }
+}
+
+extension StagedObject {
+    /// Makes a write under `Actor.log`.
+    mutating func write(
+        _ mutation: ObjectMutation, counter: UInt64, nowMs: UInt64, _ context: inout ShardContext
+    ) -> Dot {
+        let latest = min(entry.object.latestStamp, context.clock.stampLimit(context.now))
+        let (dot, stamp) = (
+            entry.object.advanceLog(to: counter),
+            context.clock.nextStamp(after: latest, context.now)
+        )
+        switch mutation {
+        case .plain(let plain): entry.object.write(plain, dot: dot, stamp: stamp, nowMs: nowMs)
+        case .dynamo(let value, let seen):
+            entry.object.write(value, seen: seen, dot: dot, stamp: stamp)
+        case .imported: fatalError("a linearizable key imports no dots")
+        }
+        lastDot = dot
+        return dot
+    }
+}

@@ -45,7 +45,7 @@ struct EarlyMessages: Sendable {
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
             else { return false }
-        case .write, .check, .lock, .unlock, .hint, .cellsWanted:
+        case .write, .check, .lock, .unlock, .hint, .cellsWanted, .log:
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
@@ -91,6 +91,12 @@ extension PeerMessage {
         switch self {
         case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
+        case .log(let message):
+            if case .append(let append) = message.body {
+                append.entries.reduce(0) { $0 + $1.size }
+            } else {
+                0
+            }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
             .wait, .cellsWanted, .execute, .wrote,
             .wroteBeside,

@@ -4,6 +4,8 @@ internal import MartletPlacement
 protocol InFlightRequests {
     /// The oldest topology epoch under which a request is in flight; .max if none is.
     var oldestEpoch: UInt64 { get }
+    /// The latest epoch that partition logs and locks let a move or a change of modes go on from.
+    func logsSettledEpoch(_ routing: Routing) -> UInt64
     /// The replica sets of the reads and writes in flight.
     var replicaSets: [ReplicaSet] { get }
     /// Whether a write near these positions that began by `startedNs` may still leave a hint.

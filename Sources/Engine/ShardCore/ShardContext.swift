@@ -46,10 +46,11 @@ struct ShardContext: Sendable {
         routing.partitioning.shard(of: partition, among: settings.shards) == settings.shard
     }
 
-    /// Whether commands on the key take locks. Older builds know none.
+    /// Whether commands on the key take locks. Older builds know none. A linearizable key's do
+    /// if its mode changes while they wait.
     func isOrdered(_ key: ObjectKey) -> Bool {
         routing.featureLevel >= .orderedMode
-            && routing.keyspaces.mode(of: key.bytes) ?? settings.mode == .ordered
+            && routing.keyspaces.mode(of: key.bytes) ?? settings.mode != .available
     }
 
     // MARK: Time

@@ -27,6 +27,9 @@ public struct ShardCounters: Sendable, Equatable {
     /// Read rounds that locked their key, and locks that were given up or expired.
     public var lockRounds: UInt64 = 0
     public var lockTimeouts: UInt64 = 0
+    /// Elections of partition logs that were won, and the `writes` that went through a log.
+    public var logElections: UInt64 = 0
+    public var logWrites: UInt64 = 0
     /// Keys that transactions have locked through this shard, and transactions that had to be
     /// recovered for their locks here.
     public var branches: UInt64 = 0

@@ -78,7 +78,7 @@ extension NodeFacts {
             }
     }
 
-    private func records(
+    func records(
         in family: Family, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) -> [(key: [UInt8], value: [UInt8])] {
         var found: [(key: [UInt8], value: [UInt8])] = []

@@ -84,6 +84,14 @@ extension NodeFacts {
         }
     }
 
+    /// Nil if a record is malformed.
+    func logs() throws(StorageError) -> LogRecords? {
+        LogRecords(
+            try records(in: .meta, from: LogRecords.keysStart, to: LogRecords.keysEnd).map {
+                Record(key: $0.key, value: $0.value)
+            })
+    }
+
     // MARK: UnverifiedPartitions
 
     /// Marks every partition as unverified.

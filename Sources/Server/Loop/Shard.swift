@@ -75,7 +75,7 @@ final class Shard {
     init(
         index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
         topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
-        trees: FoundTrees, gaps: [PartitionName], holdsWrites: Bool
+        trees: FoundTrees, logs: LogRecords, gaps: [PartitionName], holdsWrites: Bool
     ) {
         self.index = index
         self.loop = loop
@@ -91,6 +91,7 @@ final class Shard {
         configure(configuration)
         apply(.hintsFound(hints))
         apply(.treesFound(trees))
+        if !logs.isEmpty { apply(.logsFound(logs)) }
         apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()

@@ -27,7 +27,8 @@ final class TransactionKeeper {
         let run =
             services.startedAt.wallMs &* 0x9E37_79B9_7F4A_7C15 ^ services.startedAt.monotonicNs
         janitor = TransactionJanitor(
-            node: shard.number, run: run, loop: shard.index, sweeps: sweeps)
+            node: shard.number, run: run, loop: shard.index, sweeps: sweeps,
+            usesLogs: topology.linearizable.isUsed)
         holdsClients = sweeps && isAlone
         if holdsClients { shard.clients.pause(.all, ms: Self.sweepPauseMs) }
     }

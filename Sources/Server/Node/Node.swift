@@ -193,19 +193,25 @@ public final class Node {
         let hints: [HintAccountRecord]
         let trees: FoundTrees
         let gaps: [PartitionName]
+        let foundLogs: LogRecords?
         let promise: Preparation?
         let stampsUsedMs: UInt64
         let split = configuration.memorySplit
         let treeScaleMax = Segments.scaleMax(bytesMax: split.trees)
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
-            stampsUsedMs = try facts.stampsUsedMs()
+            (stampsUsedMs, foundLogs) = (try facts.stampsUsedMs(), try facts.logs())
             hints = try HintReading.accounts(in: storage, topology.partitioning)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
                 scaleMax: treeScaleMax)
         } catch {
             throw StartFailure(error.description)
+        }
+        guard let logs = foundLogs else {
+            throw StartFailure(
+                "a record of a partition log is corrupt: restore the node from a backup"
+            )
         }
         var settings = ShardSettings(
             node: number, acknowledgesDurable: configuration.walSync == .always,
@@ -238,7 +244,8 @@ public final class Node {
                         let shard = Shard(
                             index: index, loop: host.loop, services: services, number: number,
                             topology: topology, settings: settings, hints: own, trees: trees,
-                            gaps: ownGaps, holdsWrites: promise?.isOpen(at: topology) ?? false)
+                            logs: logs, gaps: ownGaps,
+                            holdsWrites: promise?.isOpen(at: topology) ?? false)
                         if index == 0 {
                             shard.control = ControlShell(
                                 shard, services, topology: topology, consensus: consensus,

@@ -495,7 +495,7 @@ extension PeerMessage {
         case .check: true
         case .lock, .unlock, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
             .epochWanted,
-            .forward, .execute, .wait,
+            .forward, .execute, .wait, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:
             false

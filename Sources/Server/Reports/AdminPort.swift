@@ -125,6 +125,12 @@ final class StartingNode: AdminBackend {
 
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }
 
+    func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
+        -> KeyspaceReport
+    {
+        throw refusal
+    }
+
     func split(into partitions: Int) throws(AdminError) -> TransferReport { throw refusal }
 
     func replicate(_ n: Int) throws(AdminError) -> TransferReport { throw refusal }

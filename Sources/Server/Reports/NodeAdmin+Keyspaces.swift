@@ -17,6 +17,8 @@ extension NodeAdmin {
             keyspaces: topology.keyspaces.all, isMoving: topology.isMoving)
         report.settingsByN = { QuorumReport(configuration.consistency(n: $0)) }
         report.mode = configuration.consistencyMode
+        report.linearizableDatabases = topology.linearizable.databases
+        report.modeChange = topology.linearizable.change?.stage
         return report
     }
 
@@ -26,6 +28,12 @@ extension NodeAdmin {
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
     ) throws(AdminError) -> KeyspaceReport {
         try change(.setKeyspace(prefix: prefix, quorums, n: n, mode: mode))
+    }
+
+    func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
+        -> KeyspaceReport
+    {
+        try change(.setDatabase(database, isLinearizable: isLinearizable))
     }
 
     /// That there is none is said here and not by whoever decides, which is asked again when its

@@ -182,7 +182,8 @@ final class NodeAdmin: AdminBackend {
             },
             keyspace: state.topology.keyspaces.keyspace(of: key.bytes)?.prefix,
             quorums: QuorumReport(consistency.bounded(by: count)))
-        report.mode = state.topology.mode(of: key.bytes, otherwise: configuration.consistencyMode)
+        report.mode = state.topology.mode(
+            of: key.bytes, in: key.database, otherwise: configuration.consistencyMode)
         return report
     }
 

@@ -218,6 +218,14 @@ struct NodeMetrics {
                 "Overwrites that needed a second round for values their coordinator had not seen."
             ),
             ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
+            (
+                "log_elections", \.logElections,
+                "Elections of partition logs that this node has won."
+            ),
+            (
+                "log_writes", \.logWrites,
+                "Writes of linearizable keys that this node has logged as leader."
+            ),
             ("transaction_keys", \.branches, "Keys that transactions locked through this node."),
             (
                 "transaction_recoveries", \.recoveries,
@@ -362,6 +370,16 @@ struct NodeMetrics {
                 "martlet_requests_waiting_for_disk", .gauge,
                 "Requests waiting for their object to be read from disk.",
                 perShard { Double($0.figures.parked) }),
+            Metric(
+                "martlet_logs_led", .gauge, "Partition logs that this node leads.",
+                perShard { Double($0.figures.logs.led) }),
+            Metric(
+                "martlet_log_entries", .gauge, "Log entries that a majority has not applied yet.",
+                perShard { Double($0.figures.logs.entries) }),
+            Metric(
+                "martlet_log_lag_entries", .gauge,
+                "The most committed entries of one log that a follower has not applied.",
+                perShard { Double($0.figures.logs.lag) }),
             Metric(
                 "martlet_object_cache_bytes", .gauge, "Size of the cache of decoded objects.",
                 perShard { Double($0.figures.cacheBytes) }),

@@ -18,6 +18,7 @@ struct ShardFigures: Sendable {
     var engine = ShardCounters()
     var inFlight = 0
     var parked = 0
+    var logs = LogStatistics()
     /// Bytes of the writes that some replica has not answered.
     var writeBytes = 0
     var cacheBytes = 0
@@ -53,6 +54,7 @@ struct ShardFigures: Sendable {
         engine = shard.dataPlane.counters
         inFlight = shard.dataPlane.inFlightCount
         parked = shard.dataPlane.parkedCount
+        logs = shard.dataPlane.logStatistics
         writeBytes = shard.dataPlane.writeBytes
         cacheBytes = shard.dataPlane.cacheBytes
         for session in shard.clients.sessions.all {
@@ -89,6 +91,7 @@ struct ShardFigures: Sendable {
         engine.add(other.engine)
         inFlight += other.inFlight
         parked += other.parked
+        logs.add(other.logs)
         writeBytes += other.writeBytes
         cacheBytes += other.cacheBytes
         inputBytesMax = max(inputBytesMax, other.inputBytesMax)
@@ -134,7 +137,8 @@ extension ShardCounters {
             \.reads, \.writes, \.keysFound, \.keysMissed, \.forwards, \.cacheHits, \.cacheMisses,
             \.quorumFailures, \.mismatches, \.replicaWrites, \.replicaReads, \.siblingsMade,
             \.coverings, \.actorsPruned, \.repairs, \.backgroundRepairs, \.repairsFailed, \.hedges,
-            \.hedgesWon, \.lockRounds, \.lockTimeouts, \.branches, \.recoveries,
+            \.hedgesWon, \.lockRounds, \.lockTimeouts, \.logElections, \.logWrites, \.branches,
+            \.recoveries,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

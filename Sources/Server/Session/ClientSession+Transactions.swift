@@ -19,7 +19,9 @@ extension ClientSession {
     /// Whether a command on these keys is atomic: one of them is in `ordered` mode.
     func areOrdered(_ keys: [TransactionKey]) -> Bool {
         let (topology, mode) = (host.topology, desk.configuration.consistencyMode)
-        return keys.contains { topology.mode(of: $0.bytes, otherwise: mode) == .ordered }
+        return keys.contains {
+            topology.mode(of: $0.bytes, in: $0.database, otherwise: mode) != .available
+        }
     }
 
     /// - Parameter runningMs: how long the body may compute.

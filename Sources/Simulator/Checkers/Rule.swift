@@ -53,6 +53,7 @@ enum Rule: String, CaseIterable, Sendable {
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
     case transactionsAtomic = "transactions atomic"
+    case strictlySerializable = "strictly serializable"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.
     case wellFormedProtocol = "the protocol"

@@ -90,6 +90,8 @@ enum Mistake: Sendable {
         static let missedFlushes = Needs(rawValue: 1 << 30)
         /// Nothing but a `RaceDrill`.
         static let races = Needs(rawValue: 1 << 31)
+        /// Nothing but a `LogDrill`.
+        static let logs = Needs(rawValue: 1 << 32)
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -109,6 +111,10 @@ enum Mistake: Sendable {
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome:
             .races
+        case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
+            .trustsOwnStore, .acknowledgesUnsynced, .movesWithoutLog, .countsRestoredReplica,
+            .expiresWithoutLogging, .forgetsIntents, .restartsCounters:
+            .logs
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability

@@ -48,6 +48,8 @@ struct Plan {
     /// Whether a `RaceDrill` follows the run, or replaces it.
     var hasRaces = false
     var hasOnlyRaces = false
+    /// Whether a `LogDrill` replaces the run. One follows each `RaceDrill` that follows a run.
+    var hasOnlyLogs = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
@@ -71,6 +73,7 @@ struct Plan {
         } else {
             hasCollections = mistake.needs.contains(.collections)
             hasOnlyRaces = mistake.needs.contains(.races)
+            hasOnlyLogs = mistake.needs.contains(.logs)
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }

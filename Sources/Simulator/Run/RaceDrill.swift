@@ -236,15 +236,9 @@ final class RaceDrill {
                 reply = call.expected == nil ? parts.last : parts.first
             }
         }
-        if case .integer(1...) = reply, call.words[0] == "PTTL" { reply = .integer(1) }
-        if case .error(let text) = reply {
-            let code = Reply.error(String(text.prefix { $0 != " " }))
-            let isModelled = code == RaceModel.wrongType || code == RaceModel.notANumber
-            if !isModelled, ErrorLine(text).outcome == .notDone { return nil }
-            reply = isModelled ? code : nil
-        }
+        guard let reply = RaceModel.comparable(reply, of: call.words[0]) else { return nil }
         return .init(startNs: request.atNs, endNs: reply == nil ? nil : endsNs[call.number]) {
-            [reply] state in
+            state in
             guard call.expected.map({ $0 == state.string }) ?? true else { return nil }
             var state = state
             let modelled = state.run(call.words)

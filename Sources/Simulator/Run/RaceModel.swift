@@ -81,3 +81,15 @@ struct RaceModel: Hashable {
         return .integer(next.count == members.count ? 0 : 1)
     }
 }
+
+extension RaceModel {
+    /// A real reply in the form that `run` returns. The inner value is nil if the outcome is
+    /// unknown, and the outer one if the command has certainly had no effect.
+    static func comparable(_ reply: Reply?, of command: String) -> Reply?? {
+        if case .integer(1...) = reply, command == "PTTL" { return .some(.integer(1)) }
+        guard case .error(let text) = reply else { return .some(reply) }
+        let code = Reply.error(String(text.prefix { $0 != " " }))
+        if code == wrongType || code == notANumber { return .some(code) }
+        return ErrorLine(text).outcome == .notDone ? .none : .some(nil)
+    }
+}

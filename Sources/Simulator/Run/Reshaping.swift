@@ -64,9 +64,14 @@ final class Reshaping {
             wishes ?? Wish.allCases.filter { [lowersToOne] in $0 != .replicate || lowersToOne }
     }
 
-    func step() {
+    /// Pursues what was wanted so far.
+    func follow() {
         noteTopology()
         if cluster.timeNs >= askAgainNs { askAgain() }
+    }
+
+    func step() {
+        follow()
         if random.oneIn(Self.wishOneIn) { letPlanRun() }
         guard random.oneIn(Self.wishOneIn) else { return }
         switch wishes.randomElement(using: &random) {
@@ -226,8 +231,7 @@ final class Reshaping {
             }
             cluster.wait(ms: 50)
             waitedMs += 50
-            noteTopology()
-            if cluster.timeNs >= askAgainNs { askAgain() }
+            follow()
         }
         noteTopology()
     }

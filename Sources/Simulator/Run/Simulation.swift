@@ -38,6 +38,7 @@ final class Simulation {
     private var drilled = Tally()
     private var racesJudged = 0
     private var transfersJudged = 0
+    private var logsJudged = 0
     private var waitsJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
@@ -100,6 +101,7 @@ final class Simulation {
 
     /// Runs to the end, or to the first broken rule.
     func run() {
+        if plan.hasOnlyLogs { return drillLogs() }
         if plan.hasOnlyRaces { return drillRaces() }
         if let storm { return run(storm) }
         keyspaces.setUp()
@@ -118,6 +120,7 @@ final class Simulation {
         if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
         if !isBroken, plan.hasSecondPart { goOn() }
         if !isBroken, plan.hasRaces { drillRaces() }
+        if !isBroken, plan.hasRaces { drillLogs() }
         takeDriverViolations()
     }
 
@@ -195,6 +198,14 @@ final class Simulation {
         if !isBroken { runApart(in: transfers.scene, transfers.run) }
         (racesJudged, waitsJudged) = (races.judgedCount, waits.judgedCount)
         transfersJudged = transfers.judgedCount
+    }
+
+    private func drillLogs() {
+        guard let drill = try? LogDrill(seed: plan.options.seed) else {
+            return scene.fail(.wellFormedProtocol, "the cluster for logs cannot be made")
+        }
+        runApart(in: drill.scene, drill.run)
+        logsJudged = drill.judgedCount
     }
 
     /// Runs a drill on its own cluster, whose trace replaces the run's if it finds something.
@@ -568,6 +579,7 @@ final class Simulation {
         exercise.checks.add(Rule.linearizable.rawValue, racesJudged)
         exercise.checks.add(Rule.waitersServed.rawValue, waitsJudged)
         exercise.checks.add(Rule.transactionsAtomic.rawValue, transfersJudged)
+        exercise.checks.add(Rule.strictlySerializable.rawValue, logsJudged)
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {

@@ -28,6 +28,11 @@ public struct SimulationResult: Sendable {
         try self.init(running: seed, with: .avoided(.sharesExclusiveLocks), eventsMax: eventsMax)
     }
 
+    /// The same for its `LogDrill`.
+    public init(logging seed: UInt64, eventsMax: Int = 0) throws {
+        try self.init(running: seed, with: .avoided(.adoptsOwnLog), eventsMax: eventsMax)
+    }
+
     /// Runs a seed on engines that make a mistake.
     init(running seed: UInt64, with mistake: Mistake, eventsMax: Int = 0) throws {
         self = try injecting(mistake.injectedBug) {

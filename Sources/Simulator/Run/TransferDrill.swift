@@ -57,8 +57,7 @@ final class TransferDrill {
     private let reshaping: Reshaping?
     /// The node and process of each client's command in flight.
     private var open = [(node: Int, process: Process)?](repeating: nil, count: clientCount)
-    /// The processes whose janitors have been set up.
-    private var known: [Process] = []
+    private let janitors: Janitors
     private var down: (node: Int, untilNs: UInt64)?
     private var nextCrashNs: UInt64 = 0
     private(set) var judgedCount = 0
@@ -72,6 +71,7 @@ final class TransferDrill {
         }
         options.bounds.inlineCells = random.oneIn(2) ? 1 : nil
         scene = Scene(try Cluster(options))
+        janitors = Janitors(scene.cluster)
         let wishes = Reshaping.Wish.allCases.filter { $0 != .lose } + [.join, .leave]
         reshaping = disturbance == .moves ? Reshaping(scene, wishes: wishes, &random) : nil
         self.random = random
@@ -112,7 +112,7 @@ final class TransferDrill {
     private func anyNode() -> Int? {
         cluster.members.map(\.index).filter { node in
             guard cluster.isServing(node), let process = cluster[node].process,
-                known.contains(where: { $0 === process })
+                janitors.has(process)
             else { return false }
             return cluster.nodes.count > 1 || !process.shards[0].janitor.isSweeping
         }.randomElement(using: &random)
@@ -139,7 +139,7 @@ final class TransferDrill {
         }
     }
 
-    private static func list(_ commands: [String]) -> CommandList {
+    static func list(_ commands: [String]) -> CommandList {
         let items = commands.map { text -> CommandList.Item in
             let words = text.split(separator: " ").map { Array($0.utf8) }
             guard let run = CommandRun(Invocation.interpret(arguments: words), named: "", in: .zero)
@@ -149,7 +149,7 @@ final class TransferDrill {
         return CommandList(items, watches: [])
     }
 
-    private static func number(_ reply: Reply) -> Int64? {
+    static func number(_ reply: Reply) -> Int64? {
         if case .bulk(let bytes) = reply { Int64(decimal: bytes) } else { nil }
     }
 
@@ -244,9 +244,7 @@ final class TransferDrill {
             cluster.start(node)
             (down, nextCrashNs) = (nil, cluster.timeNs + 1_500_000_000)
         }
-        for node in cluster.nodes {
-            if let process = node.process { tend(process, of: node.index) }
-        }
+        janitors.tend(sweeps: nextCrashNs > 0)
         let stepMs = UInt64(cluster.options.weather.messageMs)
         cluster.wait(ms: UInt64.random(in: 1...2 * stepMs + 4, using: &random))
     }
@@ -258,27 +256,5 @@ final class TransferDrill {
         }
         cluster.crash(node, losesPower: false)
         down = (node, cluster.timeNs + UInt64.random(in: 5...600, using: &random) * 1_000_000)
-    }
-
-    /// Runs the janitors of a process, as the server does.
-    private func tend(_ process: Process, of node: Int) {
-        if !known.contains(where: { $0 === process }) {
-            known.append(process)
-            for (loop, shard) in process.shards.enumerated() {
-                shard.janitor = TransactionJanitor(
-                    node: cluster[node].number, run: UInt64(known.count), loop: loop,
-                    sweeps: loop == 0 && nextCrashNs > 0)
-            }
-        }
-        for (loop, shard) in process.shards.enumerated() where !shard.janitor.isIdle {
-            for (job, plan) in shard.janitor.due(nowNs: cluster.timeNs) {
-                cluster.run(plan, at: node) { [unowned self] _, reply in
-                    guard let id = shard.janitor.finish(job, reply, nowNs: cluster.timeNs) else {
-                        return
-                    }
-                    cluster.post(.transactionRecovered(id), to: node, shard: loop)
-                }
-            }
-        }
     }
 }

@@ -3,12 +3,13 @@ internal import MartletPlatform
 
 extension Subcommand {
     static let keyspace = Subcommand(
-        name: "keyspace", synopsis: "keyspace list|set|unset",
+        name: "keyspace", synopsis: "keyspace list|set|unset|database",
         summary: "Set replication, quorums and mode by key prefix.",
         details: """
             keyspace list                      Prints all keyspaces.
             keyspace set PREFIX NAME=VALUE...  Creates a keyspace, or changes the named values.
             keyspace unset PREFIX              Removes a keyspace. No key is deleted.
+            keyspace database N mode=MODE      Makes database N linearizable, or DEFAULT again.
 
             A keyspace sets the quorums of all keys with its prefix: r and w, the replicas that must
             answer a read or store a write; pr and pw, how many of those must be primaries; dw, how
@@ -21,9 +22,12 @@ extension Subcommand {
             'abort' reverts it. QUORUM and ALL follow the current n.
 
             mode is ordered (commands on a key are linearizable while all nodes are up), available
-            (no locks: cheaper, but two racing SET NX may both succeed), or DEFAULT for each node's
-            'consistency-mode'.
+            (no locks: cheaper, but two racing SET NX may both succeed), linearizable (also under
+            faults; a minority refuses commands, and n and the quorums do not apply), or DEFAULT for
+            each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
+            'keyspace list' shows until when.
 
+              martletctl keyspace set lock: mode=linearizable
               martletctl keyspace set metrics: mode=available
               martletctl keyspace set cache: n=2 r=1 w=1
               martletctl keyspace set orders: n=5 w=QUORUM pr=QUORUM
@@ -40,9 +44,13 @@ extension Subcommand {
                 return try KeyspaceText.set(words[1], words[2...], invocation)
             case "unset" where words.count == 2:
                 return try KeyspaceText.unset(words[1], invocation)
+            case "database" where words.count == 3 && words[2].hasPrefix("mode="):
+                return try KeyspaceText.setDatabase(
+                    words[1], String(words[2].dropFirst(5)), invocation)
             default:
                 throw .usage(
-                    "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX")
+                    "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
+                        + "database N mode=MODE")
             }
         })
 }
@@ -53,7 +61,7 @@ private enum KeyspaceText {
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
-        let rest = text(ofSettings: report["settings"])
+        let rest = text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
@@ -114,9 +122,33 @@ private enum KeyspaceText {
         }
     }
 
+    static func setDatabase(_ number: String, _ mode: String, _ invocation: CommandInvocation)
+        throws(Failure) -> String
+    {
+        let path = "/v1/keyspaces?database=" + AdminClient.encoded(number)
+        let body = try invocation.client.send("PUT", path, body: ["mode": .string(mode)])
+        return try invocation.show(body) { report in
+            (databases(report).isEmpty ? "No database is linearizable.\n" : databases(report))
+                + modeChange(report)
+        }
+    }
+
+    private static func databases(_ report: JSON) -> String {
+        let numbers = report["linearizable_databases"]?.elements.compactMap(\.integer) ?? []
+        guard !numbers.isEmpty else { return "" }
+        return "Linearizable databases: \(numbers.map(String.init).joined(separator: ", ")).\n"
+    }
+
+    private static func modeChange(_ report: JSON) -> String {
+        guard let stage = report["mode_change"]?.string else { return "" }
+        return
+            "Keys are changing their mode (\(Table.printable(stage))). This needs every member, "
+            + "and is complete when 'martletctl keyspace list' no longer shows it.\n"
+    }
+
     private static func plan(_ report: JSON) -> String {
-        report["moving"] == .bool(true)
-            ? "Rebalancing is planned: 'martletctl transfers --watch' shows the progress.\n" : ""
+        let moves = "Rebalancing is planned: 'martletctl transfers --watch' shows the progress.\n"
+        return (report["moving"] == .bool(true) ? moves : "") + modeChange(report)
     }
 
     private static func path(_ prefix: String) -> String {

@@ -13,7 +13,9 @@ extension Coordination {
 
     /// Commands without a reply, wherever they are.
     @inline(__always)
-    var commandCount: Int { queues.count + writes.commandCount + storeWaiters.commandCount }
+    var commandCount: Int {
+        queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
+    }
 
     /// A full shard takes only reads that it can answer at once.
     @inline(__always)
@@ -95,7 +97,7 @@ extension Coordination {
         case .heldWrites:
             let head = queues.head(of: lane)
             queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
-        case .epochGate, .transaction, .ownWrite, .restart: break
+        case .epochGate, .transaction, .ownWrite, .restart, .log, .retry: break
         }
     }
 

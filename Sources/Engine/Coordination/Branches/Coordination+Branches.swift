@@ -48,10 +48,8 @@ extension Coordination {
     ) {
         let request = command.request
         guard let claim = request.claim else { fatalError("the command claims nothing") }
-        let driver = claim.id.driver
-        // A driver that has restarted while the command waited would never end the branch.
-        guard branches[request.key] == nil, command.arrivedNs >= driversLostNs[driver] ?? 0,
-            driver == context.routing.node || context.routing.canReach(driver)
+        guard branches[request.key] == nil,
+            isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
         else { return respond(to: request.origin, TransactionStep.lost, &context) }
         context.counters.branches += 1
         branches[request.key] = Branch(
@@ -61,6 +59,15 @@ extension Coordination {
         let hold = Hold(
             batch: store.batch(of: result.handle), isDurable: context.settings.acknowledgesDurable)
         respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)
+    }
+
+    /// A driver that has restarted while its command waited would never end the branch.
+    func isDriverPresent(_ driver: NodeNumber, since ns: UInt64, _ context: borrowing ShardContext)
+        -> Bool
+    {
+        guard ns >= driversLostNs[driver] ?? 0 else { return false }
+        if driver == context.routing.node { return true }
+        return context.routing.canReach(driver)
     }
 
     /// Takes a step that needs nothing but its branch. Returns false for any other request.
@@ -79,8 +86,10 @@ extension Coordination {
         case .run(let operation, let command):
             var inner = request
             inner.operation = operation
-            reply = updateBranch(of: request.key, &store) {
-                Self.run(inner, partOf: command, on: &$0, &$1, &context)
+            reply = updateBranch(of: request.key, &store) { branch, store in
+                Self.run(inner, partOf: command, on: &branch, &context) {
+                    store.stage($0, in: &$1.staged, nowMs: $1.nowMs, &$2)
+                }
             }
         case .prepare:
             reply = updateBranch(of: request.key, &store) { branch, _ in Self.prepare(&branch) }
@@ -103,9 +112,10 @@ extension Coordination {
         return body(&branch, &store)
     }
 
-    private static func run(
+    /// - Parameter stage: makes a write on the branch.
+    static func run(
         _ request: Request, partOf command: String, on branch: inout Branch,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: branch.nowMs)
@@ -122,7 +132,7 @@ extension Coordination {
             result = reply
         case .write(let reply, .plain(let mutation)):
             let existed = branch.staged.entry.object.isLive(nowMs: branch.nowMs)
-            store.stage(mutation, in: &branch.staged, nowMs: branch.nowMs, &context)
+            stage(mutation, &branch, &context)
             if !context.feed.events.isEmpty, branch.events.count < Branch.eventsMax {
                 branch.events += KeyEvent.all(
                     of: request.operation, partOf: command, mutation, existed: existed,
@@ -134,7 +144,7 @@ extension Coordination {
         return .array([result, .integer(branch.hasWrites ? 1 : 0)])
     }
 
-    private static func prepare(_ branch: inout Branch) -> Reply {
+    static func prepare(_ branch: inout Branch) -> Reply {
         guard branch.hasWrites else { return .null }
         let record = ReplicaStore.record(of: branch.staged)
         (branch.isPrepared, branch.record) = (true, record)

@@ -16,7 +16,7 @@ extension Coordination {
     /// Locks go after this long even if their transaction could not be recovered.
     private static let recoveryNsMax: UInt64 = 4_000_000_000
     /// A prepared branch may never hear from its driver once its key has moved or its node stops.
-    private static let shortLeaseNs: UInt64 = 300_000_000
+    static let shortLeaseNs: UInt64 = 300_000_000
 
     // MARK: Other commands
 
@@ -68,10 +68,12 @@ extension Coordination {
 
     private func isBusy(_ request: Request) -> Bool {
         if injected(.transactionsAlwaysWait) { return false }
-        guard keyLocks.claimCount > 0, let step = request.operation.transactionStep,
+        guard keyLocks.claimCount > 0 || logs.lockCount > 0,
+            let step = request.operation.transactionStep,
             case .begin(_, _, mayWait: false) = step.kind
         else { return false }
         return keyLocks.claimsEndNs(on: request.key, except: step.id) != nil
+            || logs.isLocked(request.key)
     }
 
     /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,
@@ -83,7 +85,17 @@ extension Coordination {
         if case .reading(let id) = queues[queue].state {
             _ = reads.rounds.update(id) { $0.locks.followsTransaction = $0.locks.isLocking }
         }
-        for lane in queues.waitingLanes(of: queue) {
+        var lanes = queues.waitingLanes(of: queue)
+        if logs.lockCount > 0 {
+            let first = queues.first(in: logs.all[context.routing.partition(of: key).index].line)
+            lanes +=
+                first.map {
+                    sequence(first: $0, next: queues.next(after:)).filter {
+                        queues[$0].queue == queue
+                    }
+                } ?? []
+        }
+        for lane in lanes {
             for id in queues.commands(in: lane) where isBusy(queues[id].command.request) {
                 respond(to: dequeue(id).request.origin, TransactionStep.busy, &context)
             }
@@ -156,6 +168,7 @@ extension Coordination {
     mutating func noteRecovered(
         _ id: TransactionID, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        unlockLogs(of: id, &context)
         for branch in sortedBranches where branch.id == id {
             endBranch(of: branch.key, mayCommit: true, &store, &context)
         }
@@ -184,6 +197,7 @@ extension Coordination {
         ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         driversLostNs[node] = context.now.monotonicNs
+        expireLogLocks { $0.driver == node }
         for branch in sortedBranches where branch.id.driver == node && !branch.isPrepared {
             endBranch(of: branch.key, mayCommit: false, &store, &context)
         }
@@ -210,6 +224,7 @@ extension Coordination {
     /// Peers send no steps to a node that is stopping, so their branches would delay the stop and
     /// keep their keys locked for the whole lease.
     mutating func abandonPeersBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        expireLogLocks { [own = context.routing.node] in $0.driver != own }
         for branch in sortedBranches where branch.id.driver != context.routing.node {
             if branch.isPrepared {
                 shortenLease(of: branch, context.now)

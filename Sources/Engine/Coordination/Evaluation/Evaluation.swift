@@ -59,6 +59,10 @@ enum Evaluator {
             return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(&cached, as: shown, &context))
         case .idleTime: return .reply(idleTime(&cached, context.now))
+        case .fencingToken(let value):
+            return .reply(
+                fencingToken(
+                    of: shown?.object ?? cached.object, ifEqual: value, request.key, &context))
         case .dynamoPut(let token, let value):
             evaluation = put(value, token, &cached, request, &context)
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
@@ -118,6 +122,24 @@ enum Evaluator {
         guard cached.object.isLive(nowMs: now.wallMs) else { return .null }
         let usedMs = max(cached.object.latestStamp.wallMs, UInt64(cached.usedSeconds) * 1000)
         return .integer(Int64((now.wallMs - min(now.wallMs, usedMs)) / 1000))
+    }
+
+    @inline(never)
+    private static func fencingToken(
+        of object: Object, ifEqual value: [UInt8]?, _ key: ObjectKey, _ context: inout ShardContext
+    ) -> Reply {
+        guard context.routing.access(to: key).isLogged else {
+            return .error("ERR the key is not linearizable: see 'martletctl help keyspace'")
+        }
+        let nowMs = context.now.wallMs
+        guard object.isLive(nowMs: nowMs) else { return .null }
+        if let value {
+            guard !object.showsCollection(nowMs: nowMs) else {
+                return .error(CommandFailure.wrongType.text)
+            }
+            guard object.visible(nowMs: nowMs)?.bytes == value else { return .null }
+        }
+        return .integer(Int64(clamping: object.fencingToken))
     }
 
     // MARK: Causal contexts from clients

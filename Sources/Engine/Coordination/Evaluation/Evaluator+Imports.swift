@@ -14,7 +14,7 @@ extension Evaluator {
     /// The key already has the same values, with other dots.
     private static let same = Reply.simple("SAME")
     /// Nothing was imported: the values need ordinary writes.
-    private static let unfit = Reply.simple("UNFIT")
+    static let unfit = Reply.simple("UNFIT")
 
     /// - Parameter shown: the object to compare with instead of the cached one.
     @inline(never)

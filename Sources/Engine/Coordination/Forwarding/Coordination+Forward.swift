@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletPeerProtocol
+internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
@@ -58,6 +59,10 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> NodeNumber? {
         if let host = branchHost(for: queues[id].command.request, &context) { return host }
+        if let partition = loggedPartition(of: id, &context) {
+            // A second node would run for leader.
+            return slow == nil ? presumedLeader(of: partition, &context) : nil
+        }
         let replicas = context.routing.replicas(of: queues[id].command.request.key)
         var order = forwarding.latencies.order(of: replicas, from: 0, doesFade: true, &context)
         if order.count == 0 {
@@ -73,6 +78,17 @@ extension Coordination {
             best = best ?? node
         }
         return best
+    }
+
+    /// The command's partition, if its key is linearizable.
+    @inline(__always)
+    private mutating func loggedPartition(of id: EntryID, _ context: inout ShardContext)
+        -> PartitionID?
+    {
+        guard !logs.all.isEmpty, case let key = queues[id].command.request.key,
+            context.routing.access(to: key).isLogged
+        else { return nil }
+        return context.routing.partition(of: key)
     }
 
     /// The reachable node that has the branch, if the request is a step of this node's transaction.
@@ -179,7 +195,11 @@ extension Coordination {
             if mayRetry {
                 forward.wasLate = true
             } else {
-                forward.refusedBy.append(node)
+                if let partition = loggedPartition(of: id, &context) {
+                    logs.all[partition.index].avoid(node, untilNs: nowNs + Self.refusalNs)
+                } else {
+                    forward.refusedBy.append(node)
+                }
                 forwarding.branchHosts.forget(command.request)
             }
         }

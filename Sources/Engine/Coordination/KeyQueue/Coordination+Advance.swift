@@ -167,6 +167,11 @@ extension Coordination {
     ) -> Step {
         if let step = checkAdmission(of: command, isCleared: isCleared, &context) { return step }
         if branchHost(for: command.request, &context) != nil { return .forward }
+        if context.routing.linearizable.isUsed,
+            let step = attemptLogged(command, turn, &store, &context)
+        {
+            return step
+        }
         let replicas = replicas(of: command.request.key, &context)
         guard replicas.isServedHere else {
             return attemptElsewhere(command, replicas, turn, &store, &context)

@@ -91,6 +91,9 @@ extension Coordination {
         switch waiter.work {
         case .queue(let queue): resume(queue, token, handle, &store, &context)
         case .supersede(let overwrite): supersede(overwrite, handle, &store, &context)
+        case .logged(let write):
+            apply(write, to: handle, &store, &context)
+            reviewLog(context.routing.partition(of: write.key), &store, &context)
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
         case .write, .check, .cellQuery: serve(waiter.work, handle, &store, &context)
@@ -150,7 +153,9 @@ extension Coordination {
         for lane in queues.waitingLanes(of: queue) {
             while let head = queues[lane].commands.first, queues.isCleared(head) {
                 let request = dequeue(head).request
-                if case .unrepaired(let object, let copies) = failure, request.mayBeForwarded {
+                if case .unrepaired(let object, let copies) = failure, request.mayBeForwarded,
+                    !context.routing.access(to: request.key).isLogged
+                {
                     answerUnreadable(request, from: object, copies: copies, &context)
                 } else {
                     refuse(request, reply, refusal, &context)
@@ -167,7 +172,7 @@ extension Coordination {
         case .queue(let queue):
             if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
         case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
-        case .write, .check, .cellQuery, .copy: reject(work, .epoch, &context)
+        case .write, .check, .cellQuery, .copy, .logged: reject(work, .epoch, &context)
         }
     }
 
@@ -185,6 +190,7 @@ extension Coordination {
         case .check(let link, let id, _), .cellQuery(let link, let id, _):
             context.refuse(id, refusal, link)
         case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
+        case .logged(let write): finish(write, isApplied: false, &context)
         case .supersede(let overwrite): fail(overwrite, &context)
         }
     }

@@ -28,6 +28,7 @@ extension Coordination {
         for slot in transactions.abandon(change) { pinnedSlots.unpin(slot) }
         forwarding.forgetRefusals()
         interruptBranches(change, &store, &context)
+        interruptLogs(change, &context)
         if injected(.keepsOldReplicas), !change.isFlush { return }
         interruptWrites(change, &store, &context)
         interruptReads(where: { change.concerns($0.replicas) }, &store, &context)

@@ -79,6 +79,10 @@ enum Line: Hashable, Sendable {
     case ownWrite
     /// The end of the topology change that has interrupted the lane.
     case restart
+    /// The election, a lock or room in the log of the partition that begins with this slot.
+    case log(slot: UInt16)
+    /// A leader, or the end of a change of the key's mode. It is polled.
+    case retry
 }
 
 struct QueueEntry: Sendable {

@@ -30,6 +30,7 @@ struct StoreWaiters: Sendable {
         /// A replica's response to a read, which waits for the cells that this replica lacks.
         case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
         indirect case supersede(IncompleteOverwrite)
+        indirect case logged(LoggedWrite)
 
         var isCheck: Bool { if case .check = self { true } else { false } }
     }

@@ -21,12 +21,14 @@ extension Coordination {
     ) -> Bool {
         let (head, queue) = (queues.head(of: lane), queues[lane].queue)
         let (key, nowNs) = (queues[queue].key, context.now.monotonicNs)
-        let consistency = queues[head].command.request.consistency
+        let logged =
+            logs.all.isEmpty ? nil : consistency(ofLogged: queues[head].command.request, &context)
+        let consistency = logged ?? queues[head].command.request.consistency
         let bounded = consistency.bounded(by: replicas.primaries)
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
         var locks = RoundLocks()
-        if queues[head].command.request.needsLock(replicas) {
+        if logged == nil, queues[head].command.request.needsLock(replicas) {
             locks = planLocks(for: queues[head].command.request, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
@@ -52,7 +54,7 @@ extension Coordination {
         }
         queues.park(lane, .key)
         let deadlineNs =
-            queues[head].command.request.locking == .claims
+            logged != nil || queues[head].command.request.locking == .claims
             ? queues.assignRead(onlyTo: head)
             : queues.assignRead(on: queue, consistency, isLocking: locks.isLocking, replicas)
         invariant(queues.isServed(head), "a read does not serve the command that started it")
@@ -63,6 +65,7 @@ extension Coordination {
                 deadlineNs: deadlineNs,
                 fingerprint: fingerprint, locks: locks))
         queues.begin(.reading(id), on: queue)
+        if logged != nil { noteLoggedRead(id, of: key, &context) }
         store.pin(handle)
         store.retainSnapshot(handle)
         let check = PeerMessage.check(
@@ -167,7 +170,8 @@ extension Coordination {
         // Writes that have arrived since the start may not be replicated yet.
         let atStart = store.releaseSnapshot(result.handle)
         result.shown = result.showsCurrent ? nil : result.shown ?? atStart
-        let isUsable = !result.isStale && !store.hasMergedRemoteValue(result.handle)
+        let isLogged = !logs.reads.isEmpty && finishLoggedRead(result, &context)
+        let isUsable = !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }

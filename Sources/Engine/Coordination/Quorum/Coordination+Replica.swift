@@ -132,7 +132,7 @@ extension Coordination {
             ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
         case .check(let link, let id, let fingerprint):
             ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
-        case .queue, .supersede, .copy: fatalError("it is no peer's request")
+        case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
         }
     }
 

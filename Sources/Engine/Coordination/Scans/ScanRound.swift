@@ -69,9 +69,14 @@ public struct ScanRound: Sendable {
     ) {
         let holding = topology.holding(
             of: topology.partitioning.partition(of: scan.positions.lowerBound))
-        let nodes =
+        var nodes =
             holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
-        self.init(scan, rules.quorumsOfScan(wanted, holding), asking: nodes, own: own)
+        let quorums = rules.quorumsOfScan(wanted, holding)
+        // Followers apply a log's writes after they are acknowledged.
+        if topology.linearizable.isUsed, let leader = holding.row.first(where: nodes.contains) {
+            nodes = [leader] + nodes.filter { $0 != leader }
+        }
+        self.init(scan, quorums, asking: nodes, own: own)
         for node in nodes { shares[node] = holding.share(readAt: node) }
     }
 

@@ -21,6 +21,7 @@ struct Rebalance: MaintenanceJob {
     private var source = StreamSource()
     private var moves = MoveVerifications()
     private var lastCopies = LastCopyChecks()
+    private var modeCheck = ModeChangeCheck()
     private var cleanup = Cleanup()
     private var epoch: UInt64 = 0
     /// Whether the topology that is being adopted splits the partitions.
@@ -50,8 +51,11 @@ struct Rebalance: MaintenanceJob {
         var drainedEpoch = min(context.routing.epoch, inFlight.oldestEpoch)
         if injected(.skipsDrain) { drainedEpoch = context.routing.epoch }
         let checkedEpoch = lastCopies.settledEpoch(pairs, store.trees, context.routing)
+        let modesEpoch = min(
+            inFlight.logsSettledEpoch(context.routing), modeCheck.settledEpoch(pairs, context))
         var progress = MoveProgress(
-            settledEpoch: min(drainedEpoch, checkedEpoch), verified: verified.map(\.partition))
+            settledEpoch: min(drainedEpoch, checkedEpoch, modesEpoch),
+            verified: verified.map(\.partition))
         progress.keepsHints = !store.hints.accounts.isEmpty
         return progress
     }
@@ -66,7 +70,8 @@ struct Rebalance: MaintenanceJob {
         _ pairs: ReplicaPairs, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         moves.tick(pairs, store, &context)
-        for (partition, sinceNs) in lastCopies.tick(&store.trees, context) {
+        for (partition, sinceNs) in lastCopies.tick(&store.trees, context) + modeCheck.tick(context)
+        {
             outbox.post(.antiEntropy(.compare(partition, sinceNs: sinceNs)), &context)
         }
     }

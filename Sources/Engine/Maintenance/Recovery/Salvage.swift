@@ -43,6 +43,8 @@ public enum Salvage {
     ) -> [UInt8]? {
         // An entry that was removed since would be one that nobody has agreed to.
         guard !key.starts(with: NodeFactKey.raftEntries) else { return nil }
+        // Partition logs are recovered from the other replicas.
+        guard !key.starts(with: LogRecords.keysStart) else { return nil }
         guard let own else { return found }
         switch key {
         case NodeFactKey.epochCeiling, NodeFactKey.trustHorizon, NodeFactKey.life,

@@ -227,7 +227,7 @@ extension PeerMessage {
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
         case .forward, .unlock, .tree, .hint, .hintsWanted, .epochWanted, .control, .execute,
-            .executed, .wait,
+            .executed, .wait, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:
             nil

@@ -106,6 +106,9 @@ struct Verification: MaintenanceJob {
             reviewAll(store.trees, &context)
         case .current, .awaited, .listening, .assumedAlone, .superseded: break
         }
+        if exchange(&context.routing.unverified.hasRecoveredLogs, with: false) {
+            verify(context.routing.unverified.partitions, &context)
+        }
         if !isSettled { tickChecks(store.trees, &context) }
         verifyReleased(&context)
     }

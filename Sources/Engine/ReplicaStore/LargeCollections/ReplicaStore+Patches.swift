@@ -78,6 +78,12 @@ extension ReplicaStore {
         return index.map { .delta(cellWaiters.fetched.remove(at: $0).delta) } ?? .incomplete
     }
 
+    /// What the last fetch from `node` has brought, whether or not it completes a patch.
+    mutating func takeFetched(_ key: ObjectKey, from node: NodeNumber) -> Delta? {
+        cellWaiters.fetched.firstIndex { $0.source == CellSource(key: key, node: node) }
+            .map { cellWaiters.fetched.remove(at: $0).delta }
+    }
+
     /// Queues a waiter until the entry's missing cells have come from `node`. Returns false if too
     /// much waits. The result is reported like that of a load.
     mutating func awaitCells(

@@ -14,6 +14,7 @@ struct Routing: Sendable {
     private(set) var flushStamp: Timestamp
     private(set) var featureLevel: FeatureLevel
     private(set) var keyspaces: Keyspaces
+    private(set) var linearizable: Linearizable
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -52,7 +53,7 @@ struct Routing: Sendable {
         epoch = topology.epoch
         flushStamp = Timestamp(rawValue: topology.flushStamp)
         featureLevel = topology.featureLevel
-        keyspaces = topology.keyspaces
+        (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -189,7 +190,7 @@ struct Routing: Sendable {
         epoch = topology.epoch
         flushStamp = stamp
         featureLevel = topology.featureLevel
-        keyspaces = topology.keyspaces
+        (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
@@ -233,14 +234,25 @@ struct Routing: Sendable {
 
     @inline(__always)
     mutating func replicas(of key: ObjectKey) -> ReplicaSet {
-        isTiered ? narrowReplicas(of: key) : replicas(of: partition(of: key))
+        isTiered
+            ? narrowReplicas(of: key.bytes, in: partition(of: key))
+            : replicas(of: partition(of: key))
     }
 
-    private mutating func narrowReplicas(of key: ObjectKey) -> ReplicaSet {
-        let count = tiers.counts.count(of: key.bytes)
+    /// The replicas of the partition's linearizable keys, which have the cluster's n.
+    mutating func logReplicas(of partition: PartitionID) -> ReplicaSet {
+        isTiered ? narrowReplicas(of: [], in: partition) : replicas(of: partition)
+    }
+
+    /// The epoch since which the partition's log has had its replicas and its range.
+    func logEpoch(of partition: PartitionID) -> UInt64 {
+        max(fences[partition.index], splitEpoch, transfer(of: partition)?.since ?? 0)
+    }
+
+    private mutating func narrowReplicas(of key: [UInt8], in partition: PartitionID) -> ReplicaSet {
+        let count = tiers.counts.count(of: key)
         let keys = NarrowKeys(
-            partition: partition(of: key), count: count,
-            next: tiers.next?.count(of: key.bytes) ?? count)
+            partition: partition, count: count, next: tiers.next?.count(of: key) ?? count)
         if let known = narrowSets[keys] { return known }
         let found = makeSet(
             keys.partition, holding(of: keys.partition).replicas(count, next: keys.next))
@@ -406,6 +418,7 @@ struct Routing: Sendable {
 
     /// See `UnverifiedPartitions.close`.
     mutating func markVerified(of partition: PartitionID, others: [NodeNumber]) -> Bool {
+        if linearizable.isUsed, !others.isEmpty, doubtsLog(of: partition) { return false }
         let isClosed = unverified.close(partition, others: others)
         if isClosed { (sets[partition.index], narrowSets) = (nil, [:]) }
         return isClosed

@@ -36,10 +36,14 @@ struct UnverifiedPartitions: Sendable {
         var source: NodeNumber?
         /// The highest purge watermark that a verified replica has reported.
         var watermarkMs: UInt64 = 0
+        /// Whether its log has yet to be recovered from all other replicas.
+        var awaitsLog: Bool
     }
 
     private var states: [PartitionID: State] = [:]
     var topologyState = TopologyState.current
+    /// Set by `noteLogRecovered`, until the partitions have been looked at again.
+    var hasRecoveredLogs = false
 
     /// Ascending.
     var partitions: [PartitionID] { states.keys.sorted() }
@@ -59,7 +63,18 @@ struct UnverifiedPartitions: Sendable {
 
     /// - Parameter source: the one replica to compare with; nil for all.
     mutating func open(_ partition: PartitionID, source: NodeNumber? = nil) {
-        states[partition] = State(source: source)
+        states[partition] = State(source: source, awaitsLog: source == nil || awaitsLog(partition))
+    }
+
+    func awaitsLog(_ partition: PartitionID) -> Bool { states[partition]?.awaitsLog ?? false }
+
+    /// Ascending.
+    var awaitingLogs: [PartitionID] { states.filter(\.value.awaitsLog).keys.sorted() }
+
+    mutating func noteLogRecovered(_ partition: PartitionID) {
+        guard awaitsLog(partition) else { return }
+        states[partition]?.awaitsLog = false
+        hasRecoveredLogs = true
     }
 
     mutating func split(_ split: Split) { states = split.copyToParts(states) }

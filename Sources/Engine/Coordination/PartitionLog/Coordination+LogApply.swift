@@ -1,0 +1,118 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+
+/// A committed write on its way into the store.
+struct LoggedWrite: Sendable {
+    let key: ObjectKey
+    let record: [UInt8]
+    let ballot: LogBallot
+    let index: UInt64
+    /// The replicas that were asked for the cells which its patch builds on.
+    var sources: [NodeNumber] = []
+}
+
+/// Applying committed entries: each is merged like any other write.
+extension Coordination {
+    mutating func applyDue(
+        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let ballot = logs.all[partition.index].replica.accepted
+        while let (index, key, record) = logs.all[partition.index].replica.takeDue() {
+            let write = LoggedWrite(
+                key: ObjectKey(key), record: record, ballot: ballot, index: index)
+            if let handle = store.find(write.key, &context) {
+                apply(write, to: handle, &store, &context)
+                continue
+            }
+            let token = storeWaiters.add(
+                .logged(write), bytes: record.count, nowNs: context.now.monotonicNs
+            ) {
+                store.load(write.key, for: $0, &context)
+            }
+            if token == nil { finish(write, isApplied: false, &context) }
+        }
+    }
+
+    mutating func apply(
+        _ write: LoggedWrite, to handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard context.routing.replicas(of: write.key).isStoredHere else {
+            return finish(write, isApplied: false, &context)
+        }
+        if let source = write.sources.last, let fetched = store.takeFetched(write.key, from: source)
+        {
+            _ = store.merge(fetched, into: handle, .fetched, &context)
+        }
+        switch store.receive(write.record, from: write.ballot.node, for: handle) {
+        case .delta(var delta):
+            var refusal = store.merge(delta, into: handle, .fetched, &context)
+            // The common clock has gone back. The log would stand still until it has caught up.
+            if refusal == .clock, context.clock.isSound, write.ballot.node == context.routing.node {
+                let limit = context.clock.stampLimit(context.now)
+                _ = delta.head.settleStamps(past: limit, to: context.clock.settledStamp)
+                refusal = store.merge(
+                    Delta(head: delta.head, headRecord: nil), into: handle, .fetched, &context)
+            }
+            context.work.noteStored(bytes: write.record.count)
+            finish(write, isApplied: refusal == nil, &context)
+        case .incomplete: fetchCells(for: write, handle, &store, &context)
+        case .corrupt:
+            // Every replica refuses it, and none may wait for it forever.
+            context.counters.corruptRecords += 1
+            finish(write, isApplied: true, &context)
+        }
+    }
+
+    /// What a patch builds on has left the log, so a majority stores it.
+    private mutating func fetchCells(
+        for write: LoggedWrite, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let stamp = (try? ObjectPatch(decoding: write.record))?.head.latestStamp ?? .zero
+        guard stamp > context.routing.flushStamp else {
+            return finish(write, isApplied: true, &context)
+        }
+        let partition = context.routing.partition(of: write.key)
+        // An earlier entry may bring it.
+        guard write.index == logs.all[partition.index].replica.applied + 1 else {
+            return finish(write, isApplied: false, &context)
+        }
+        let isLeader = write.ballot.node == context.routing.node
+        let members =
+            isLeader ? LogQuorum(of: partition, &context.routing).members : [write.ballot.node]
+        let untried = members.filter { $0 != context.routing.node && !write.sources.contains($0) }
+        var next = write
+        next.sources += untried.filter(context.routing.canReach).prefix(1)
+        guard next.sources.count > write.sources.count, let node = next.sources.last,
+            awaitCells(
+                for: .logged(next), bytes: write.record.count, of: handle, from: node, &store,
+                &context)
+        else {
+            // If no replica has it, it was lost with a majority.
+            return finish(write, isApplied: isLeader && untried.isEmpty, &context)
+        }
+    }
+
+    /// An entry that was not applied is tried again at the next tick.
+    mutating func finish(_ write: LoggedWrite, isApplied: Bool, _ context: inout ShardContext) {
+        let partition = context.routing.partition(of: write.key)
+        let index = partition.index
+        guard logs.all[index].replica.finish(write.index, of: write.ballot, isApplied: isApplied)
+        else {
+            if !isApplied {
+                notices.post(.missedWrite(write.key, target: write.ballot.node), &context)
+            }
+            return
+        }
+        guard isApplied, let pending = logs.all[index].state?.pending[write.key],
+            pending.index == write.index
+        else { return }
+        logs.all[index].state?.pending[write.key] = nil
+        if pending.object == nil { wakeLog(partition, &context) }
+    }
+}
