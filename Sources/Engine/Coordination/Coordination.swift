@@ -53,6 +53,7 @@ struct Coordination: Sendable {
     var driversLostNs: [NodeNumber: UInt64] = [:]
     var logs = PartitionLogs()
     var recentClaims = RecentClaims()
+    var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
     var forwarding = Forwarding()
     var transactions = Transactions()
@@ -136,6 +137,10 @@ struct Coordination: Sendable {
         forwarding.clocks.forget(node)
         noteLogsReachable(node, context.routing.partitioning)
         gate.noteLinkOpened(to: node, &context)
+        if startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs) {
+            recentClaims.noteStart(nowMs: context.now.wallMs)
+        }
+        if startupLinks.isWaiting { wakeRetries(&context) }
     }
 
     mutating func noteLinkClosed(to node: NodeNumber) { forwarding.clocks.forget(node) }
@@ -212,6 +217,10 @@ struct Coordination: Sendable {
         stalledPeers.tick(nowNs: context.now.monotonicNs)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
+        if startupLinks.isWaiting {
+            startupLinks.tick(nowNs: context.now.monotonicNs)
+            wakeRetries(&context)
+        }
         if context.routing.linearizable.isUsed { tickLogs(&store, &context) }
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)

@@ -101,6 +101,10 @@ extension Coordination {
         }
     }
 
+    mutating func wakeRetries(_ context: inout ShardContext) {
+        if queues.first(in: .retry) != nil { notices.post(.wake(.retry), &context) }
+    }
+
     // MARK: Heavy work
 
     /// Stops reading from a client whose new command waits for a turn: what it has sent after that
@@ -138,6 +142,7 @@ extension Coordination {
                 case .peer: break
                 }
             }
+            recheckBusySteps(in: lane, leaving: .nextPass, &context)
             advance(lane, Turn(isGranted: true), &store, &context)
         }
         heavyWork.endTurn(

@@ -30,19 +30,26 @@ struct Branch: Sendable {
 /// their hashes, so it may report a later time, but never an earlier one.
 struct RecentClaims: Sendable {
     private static let count = 1 << 14
+    /// The shortest lease of a transaction.
+    private static let unknownMs: UInt64 = 3000
 
     /// In ms since 1970. Empty until the first transaction.
     private var releasedMs: [UInt64] = []
+    /// Until then any key may be released by a transaction that began before this shard did.
+    private var unknownUntilMs: UInt64 = 0
 
-    @inline(__always) var isEmpty: Bool { releasedMs.isEmpty }
+    @inline(__always) var isEmpty: Bool { releasedMs.isEmpty && unknownUntilMs == 0 }
+
+    mutating func noteStart(nowMs: UInt64) { unknownUntilMs = nowMs + Self.unknownMs }
 
     mutating func note(_ key: ObjectKey, nowMs: UInt64) {
-        if isEmpty { releasedMs = Array(repeating: 0, count: Self.count) }
+        if releasedMs.isEmpty { releasedMs = Array(repeating: 0, count: Self.count) }
         releasedMs[Self.index(of: key)] = max(nowMs, releasedMs[Self.index(of: key)])
     }
 
     func contains(_ key: ObjectKey, sinceMs: UInt64) -> Bool {
-        !isEmpty && releasedMs[Self.index(of: key)] >= sinceMs
+        sinceMs < unknownUntilMs
+            || !releasedMs.isEmpty && releasedMs[Self.index(of: key)] >= sinceMs
     }
 
     private static func index(of key: ObjectKey) -> Int {

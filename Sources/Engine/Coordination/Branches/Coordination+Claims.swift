@@ -104,6 +104,17 @@ extension Coordination {
         if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
     }
 
+    /// `rejectBusySteps` misses lanes in most lines, so it runs again for a lane that leaves one.
+    mutating func recheckBusySteps(
+        in lane: LaneID, leaving line: Line, _ context: inout ShardContext
+    ) {
+        if case .log = line { return }
+        guard keyLocks.claimCount > 0 || logs.lockCount > 0, queues[lane].commands.count > 1,
+            queues.commands(in: lane).contains(where: { isBusy(queues[$0].command.request) })
+        else { return }
+        notices.post(.claimArrived(queues[queues[lane].queue].key), &context)
+    }
+
     /// Whether the command is an `OptimisticRead` of a key that a transaction may have written.
     @inline(never)
     func isOverlapped(_ request: Request) -> Bool {

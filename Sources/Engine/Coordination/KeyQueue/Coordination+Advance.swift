@@ -155,7 +155,9 @@ extension Coordination {
     /// Advances every lane in the line once.
     mutating func wake(_ line: Line, _ store: inout ReplicaStore, _ context: inout ShardContext) {
         for _ in 0..<queues.count(in: line) {
-            if let lane = queues.first(in: line) { advance(lane, Turn(), &store, &context) }
+            guard let lane = queues.first(in: line) else { return }
+            recheckBusySteps(in: lane, leaving: line, &context)
+            advance(lane, Turn(), &store, &context)
         }
     }
 
@@ -177,6 +179,11 @@ extension Coordination {
             return attemptElsewhere(command, replicas, turn, &store, &context)
         }
         guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
+        if startupLinks.isWaiting,
+            startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)
+        {
+            return .wait(.retry)
+        }
         if command.request.operation.isTransaction {
             return startTransaction(command, replicas, &context)
         }

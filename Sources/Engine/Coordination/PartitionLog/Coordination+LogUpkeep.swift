@@ -23,7 +23,7 @@ extension Coordination {
         let nowNs = context.now.monotonicNs
         if nowNs >= logs.retryNs {
             logs.retryNs = nowNs + Self.retryPauseNs
-            if queues.first(in: .retry) != nil { notices.post(.wake(.retry), &context) }
+            wakeRetries(&context)
             for partition in context.routing.unverified.awaitingLogs
             where context.isOfThisShard(partition) {
                 logs.prepare(context.routing.partitioning)
@@ -137,7 +137,7 @@ extension Coordination {
         guard context.routing.linearizable.isUsed else { return }
         logs.prepare(context.routing.partitioning)
         forwarding.forgetRefusals()
-        if queues.first(in: .retry) != nil { notices.post(.wake(.retry), &context) }
+        wakeRetries(&context)
         for partition in context.routing.partitioning.all.prefix(logs.all.count)
         where logs.all[partition.index].replica.promised != .none
             || logs.all[partition.index].isActive

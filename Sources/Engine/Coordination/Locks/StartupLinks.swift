@@ -1,0 +1,41 @@
+internal import MartletEssentials
+internal import MartletRecords
+
+/// The peers that this shard has connected to since its start.
+///
+/// A shard serves once it has reached a majority. A peer that it has not reached by then is usually
+/// up, and may be the arbiter of a lock. Locking without it would give the key a second holder, so
+/// such a command waits briefly for the connection.
+struct StartupLinks: Sendable {
+    private static let waitNs: UInt64 = 500_000_000
+
+    private var linked: [NodeNumber] = []
+    /// Nil before the first connection, and 0 once the wait is over.
+    private var untilNs: UInt64?
+
+    @inline(__always) var isWaiting: Bool { untilNs ?? 0 > 0 }
+
+    /// Returns whether it is the shard's first connection.
+    mutating func noteOpened(to node: NodeNumber, nowNs: UInt64) -> Bool {
+        let isFirst = untilNs == nil
+        if isFirst { untilNs = nowNs + Self.waitNs }
+        if isWaiting, !linked.contains(node) { linked.append(node) }
+        return isFirst
+    }
+
+    mutating func tick(nowNs: UInt64) {
+        if let endNs = untilNs, endNs <= nowNs { (untilNs, linked) = (0, []) }
+    }
+
+    /// Whether the command must wait for a primary of its key, for at most a quarter of its timeout.
+    @inline(never)
+    func delays(_ command: PendingCommand, _ replicas: ReplicaSet, nowNs: UInt64) -> Bool {
+        let request = command.request
+        guard request.locking == .claims || request.locking == .wanted,
+            nowNs < command.arrivedNs + UInt64(request.consistency.timeoutMs) * 250_000
+        else { return false }
+        return (0..<replicas.primaries).contains {
+            $0 != replicas.own && !linked.contains(replicas.nodes[$0])
+        }
+    }
+}
