@@ -72,6 +72,31 @@ public struct KeyReport: Sendable {
         }
     }
 
+    /// The log of a linearizable key's partition, as the node that was asked knows it.
+    public struct Log: Sendable {
+        /// The last leader; nil if none was elected yet, or the node is no replica.
+        public var leader: Int?
+        /// The first reachable primary, which gets the next command.
+        public var preferredLeader: Int?
+        public var entries: Int
+        /// Only the leader knows it.
+        public var lag: Int?
+
+        public init(leader: Int?, preferredLeader: Int?, entries: Int, lag: Int?) {
+            (self.leader, self.preferredLeader) = (leader, preferredLeader)
+            (self.entries, self.lag) = (entries, lag)
+        }
+
+        fileprivate var json: JSON {
+            [
+                "leader": leader.map(JSON.integer) ?? nil,
+                "preferred_leader": preferredLeader.map(JSON.integer) ?? nil,
+                "entries": .integer(entries),
+                "lag": lag.map(JSON.integer) ?? nil,
+            ]
+        }
+    }
+
     public var key: [UInt8]
     public var slot: Int
     public var position: UInt64
@@ -88,6 +113,8 @@ public struct KeyReport: Sendable {
     public var mode = ConsistencyMode.ordered
     /// What requests on it run under, when they and their connections ask for nothing else.
     public var quorums: QuorumReport
+    /// Nil unless the key is linearizable.
+    public var log: Log?
 
     public init(
         key: [UInt8], slot: Int, position: UInt64, partition: Int, replicas: [Replica],
@@ -111,7 +138,7 @@ public struct KeyReport: Sendable {
     ///      "replicas": [{"number", "client_address", "zone", "reachable", "state", "error",
     ///                    "context", "digest", "type", "siblings", "tombstone", "value_bytes",
     ///                    "expires_at_ms", "timestamp"}],
-    ///      "fallbacks": [4, 5],
+    ///      "fallbacks": [4, 5], "log": null or {"leader", "preferred_leader", "entries", "lag"},
     ///      "hints": [{"holder", "target", "context", "digest", "siblings", "tombstone",
     ///                 "value_bytes"}]}
     ///
@@ -136,6 +163,7 @@ public struct KeyReport: Sendable {
             "replicas": .array(replicas.map(\.json)),
             "fallbacks": .array(fallbacks.map(JSON.integer)),
             "hints": .array(hints.map(\.json)),
+            "log": log?.json ?? nil,
         ]
     }
 

@@ -20,7 +20,8 @@ public struct StatisticsReport: Sendable {
     ///         "hints": {"records", "bytes", "oldest_seconds", "dirty_partitions",
     ///                   "targets": [node]},
     ///         "repair": {"age_seconds", "period_seconds", "keys_repaired"},
-    ///         "tombstones": {"count", "age_seconds", "purged", "waits_for": [node]}}}]}
+    ///         "tombstones": {"count", "age_seconds", "purged", "waits_for": [node]},
+    ///         "logs": `LogsReport`}}]}
     ///
     /// `commands`, `writes`, `errors`, `latency_us`, `keys_repaired` and `purged` count from the
     /// member's start. `latency_us` has the histogram's buckets that are not empty. What is not

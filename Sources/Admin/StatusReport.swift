@@ -135,6 +135,8 @@ public struct StatusReport: Sendable {
     /// By number, of all members.
     public var views: [View]
     public var load: LoadReport
+    /// Nil if no key has ever been linearizable.
+    public var logs: LogsReport?
 
     public init(
         clusterID: String?, number: Int?, id: String, uptimeSeconds: Int, unreadiness: String?,
@@ -184,7 +186,7 @@ public struct StatusReport: Sendable {
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
     ///                   "vnodes_wanted", "first_places", "share", "joining"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
-    ///      "waits": [`WaitReport`], "load": …}
+    ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -248,6 +250,7 @@ public struct StatusReport: Sendable {
             "views": .array(views.map(\.json)),
             "waits": .array(waits.map(\.json)),
             "load": load.json,
+            "logs": logs?.json ?? nil,
         ]
     }
 }

@@ -32,7 +32,7 @@ extension ClusterScenarios.LinearizableScenarios {
         )]
     ) throws -> (judged: Int, defects: [String]) {
         let network = try Network.make(nodes: 5)
-        let cluster = try Cluster(nodes: 4, ["probe-period-ms": "100"], on: network)
+        let cluster = try Cluster(nodes: 4, ["probe-period-ms": "200"], on: network)
         var clock: FakeClock?
         try cluster.add { clock = try $0.useClock(aheadSeconds: 0) }
         try cluster.waitUntilReady()
@@ -92,6 +92,10 @@ extension ClusterScenarios.LinearizableScenarios {
         try cluster.setMode("database", "3", "mode=linearizable")
         #expect(try connection.call("FENCE", "set") == .integer(0))
         #expect(try connection.call("SREM", "set", "member7") == .integer(1))
+        let explained = try cluster[0].martletctl("explain", "set", "3").output
+        let leader = try #require(explained.firstMatch(of: /last led by node (\d)/)?.1)
+        let status = try cluster[try #require(Int(leader)) - 1].martletctl("status").output
+        #expect(status.contains(/It leads [1-9]\d* partition log/))
         try cluster.setMode("database", "3", "mode=DEFAULT")
         #expect(try connection.call("SADD", "set", "member7", "member8") == .integer(1))
         try cluster.setMode("database", "3", "mode=linearizable")

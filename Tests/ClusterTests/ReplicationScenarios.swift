@@ -46,6 +46,8 @@ extension ClusterScenarios.ReplicationScenarios {
         #expect(try cluster[0].call("SET", "key", "1") == .ok)
         cluster[1].kill()
         cluster[2].kill()
+        // A write that is under way when the connections close may end before its own copy counts.
+        #expect(try cluster[0].call("GET", "key").isError)
         for command in [["SET", "key", "2"], ["GET", "key"], ["INCR", "count"]] {
             var reply = Reply.null
             let duration = try measure {

@@ -49,12 +49,18 @@ function explanation(report) {
       ["Slot", report.slot], ["Partition", report.partition],
       ["Keyspace", report.keyspace === null ? "none" : userText(report.keyspace)],
       ["Quorums", quorums.join(", ")], ["Mode", report.mode],
+      ...report.log ? [["Log leader", logLeader(report.log)]] : [],
       ["Fallback nodes", report.fallbacks.slice(0, 8).join(", ") || "none"]),
     html("div", { class: "scroller", tabindex: 0, role: "group", "aria-label": "Replicas of the key" },
       html("table", {},
         html("thead", {}, html("tr", {}, titles.map(title => html("th", { scope: "col" }, title)))),
         html("tbody", {}, report.replicas.map(replicaRow), report.hints.map(hintRow)))),
   ];
+}
+
+function logLeader({ leader, preferred_leader, lag }) {
+  if (leader === null) return preferred_leader === null ? "none" : `node ${preferred_leader} (preferred)`;
+  return `node ${leader}` + (lag === null ? "" : `, lag ${format.count(lag)}`);
 }
 
 function verdict({ replicas, agree }) {

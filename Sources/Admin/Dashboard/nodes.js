@@ -43,7 +43,11 @@ function age(node, cluster) {
 
 function partitions(node) {
   const target = node.vnodes_wanted === node.vnodes ? "" : ` → ${format.count(node.vnodes_wanted)}`;
-  return [format.count(node.vnodes) + target, detail(`first in ${format.count(node.first_places)}`)];
+  const logs = node.statistics?.logs;
+  return [
+    format.count(node.vnodes) + target, detail(`first in ${format.count(node.first_places)}`),
+    logs ? detail(`leads ${format.plural(logs.led, "log")}, lag ${format.count(logs.lag)}`) : "",
+  ];
 }
 
 function requests({ number, statistics }, history) {

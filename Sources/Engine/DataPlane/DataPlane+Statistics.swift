@@ -76,6 +76,11 @@ extension DataPlane {
     /// Takes time linear in the number of partitions.
     public var logStatistics: LogStatistics { LogStatistics(coordination.logs) }
 
+    /// What this node knows of the log of the key's partition.
+    package func logView(of key: ObjectKey) -> LogView {
+        LogView(coordination.logs, context.routing.partition(of: key))
+    }
+
     /// What a page of `scan` need not read of this shard's partitions.
     public func skips(of scan: PageScan) -> ScanSkips {
         ScanSkips(scan, store.trees.whole, store.vnodes, context)

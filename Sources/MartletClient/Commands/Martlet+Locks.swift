@@ -127,15 +127,18 @@ extension Martlet {
     {
         var end = first
         while !Task.isCancelled, ContinuousClock.now < end {
+            // Cancellation is checked below.
             try? await Task.sleep(for: min(leaseTime / 4, end - ContinuousClock.now))
             let start = ContinuousClock.now
             guard !Task.isCancelled, start < end else { return }
             let reply = await withTaskGroup(of: Response?.self) { [end] group in
                 group.addTask {
+                    // A failed renewal is repeated while the lease lasts.
                     try? await self.eval(
                         Self.renewal, keys: [lock.key], arguments: [lock.owner, leaseTime.wholeMs])
                 }
                 group.addTask {
+                    // It is cancelled when the renewal comes first.
                     try? await Task.sleep(until: end)
                     return nil
                 }

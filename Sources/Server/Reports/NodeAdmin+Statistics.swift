@@ -1,4 +1,5 @@
 internal import MartletAdmin
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlatform
@@ -29,4 +30,8 @@ extension NodeAdmin {
                 return (Int(member.number.rawValue), member.number == number ? own.json : received)
             })
     }
+}
+
+extension LogsReport {
+    init(_ logs: LogStatistics) { self.init(led: logs.led, entries: logs.entries, lag: logs.lag) }
 }

@@ -62,6 +62,7 @@ final class NodeAdmin: AdminBackend {
             uncleanStarts: Int(clamping: services.uncleanStarts),
             members: members(state), views: views(topology), load: LoadReport(readings, services))
         report.nMax = topology.nMax
+        if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
         report.waits = state.waits(configuration, as: number)
         return report
     }
@@ -151,7 +152,7 @@ final class NodeAdmin: AdminBackend {
             throw .refused("the key exceeds \(KeyRequest.keySizeMax) bytes")
         }
         let key = ObjectKey(key, in: database)
-        let description = try describe(key)
+        let (description, log) = try describe(key)
         let state = services.currentState
         let reachable = state.reachable
         let replicas = description.replicas.map { replica in
@@ -184,18 +185,25 @@ final class NodeAdmin: AdminBackend {
             quorums: QuorumReport(consistency.bounded(by: count)))
         report.mode = state.topology.mode(
             of: key.bytes, in: key.database, otherwise: configuration.consistencyMode)
+        if report.mode == .linearizable {
+            let presumed = replicas.first(where: \.isReachable)?.number
+            report.log = KeyReport.Log(
+                leader: log.leader.map { Int($0.rawValue) }, preferredLeader: presumed,
+                entries: log.entries, lag: log.lag)
+        }
         return report
     }
 
     /// Asks the shard of the key, which asks all replicas.
-    private func describe(_ key: ObjectKey) throws(AdminError) -> KeyDescription {
+    private func describe(_ key: ObjectKey) throws(AdminError) -> (KeyDescription, LogView) {
         let shard = services.shard(of: key.position)
         let timeoutMs = min(UInt64(configuration.requestTimeoutMs), Self.replicaTimeoutMsMax)
-        let latch = Latch<KeyDescription>()
+        let latch = Latch<(KeyDescription, LogView)>()
         services.mailboxes[shard].send(
             .call { host in
                 guard let shard = host.shard else { return }
-                shard.keyQuestions.ask(key, timeoutMs: timeoutMs, shard) { latch.open($0) }
+                let log = shard.dataPlane.logView(of: key)
+                shard.keyQuestions.ask(key, timeoutMs: timeoutMs, shard) { latch.open(($0, log)) }
             })
         guard let found = latch.wait(timeoutMs: timeoutMs + Self.loopTimeoutMs) else {
             throw NodeServices.silent

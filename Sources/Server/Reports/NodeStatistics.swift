@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletBuild
 internal import MartletEngine
 internal import MartletEssentials
@@ -60,6 +61,7 @@ struct NodeStatistics {
             "hints": hints,
             "repair": repair,
             "tombstones": tombstones,
+            "logs": topology.linearizable.isUsed ? LogsReport(total.logs).json : .null,
         ]
     }
 

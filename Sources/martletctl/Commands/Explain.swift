@@ -13,6 +13,9 @@ extension Subcommand {
             has no record of the key, 'deleted' that it has a tombstone. Hints are writes that other
             nodes hold for a replica that was unreachable.
 
+            For a linearizable key it also prints the leader of its log. Only replicas know the last
+            leader, and only the leader knows how many entries its followers lag behind.
+
             DATABASE is 0 by default.
 
             Put a lone -- before a key that begins with --: martletctl explain -- --json
@@ -35,7 +38,7 @@ private enum ExplainText {
         out += "slot \(report["slot"]?.integer ?? 0), "
         out += "position \(report["position"]?.string ?? "?"), "
         out += "partition \(report["partition"]?.integer ?? 0)\n"
-        out += keyspaceLine(report)
+        out += keyspaceLine(report) + logLine(report["log"] ?? .null)
         out +=
             report["agree"]?.bool ?? false
             ? "All replicas agree.\n"
@@ -56,6 +59,16 @@ private enum ExplainText {
             ?? "No keyspace"
         let mode = report["mode"]?.string.map { ", mode = \($0)" } ?? ""
         return "\(origin): \(numbers.joined(separator: ", "))\(mode)\n"
+    }
+
+    private static func logLine(_ log: JSON) -> String {
+        guard let entries = log["entries"]?.integer else { return "" }
+        let facts = [
+            log["leader"]?.integer.map { "last led by node \($0)" },
+            log["preferred_leader"]?.integer.map { "node \($0) gets the next command" },
+            "length \(entries)", log["lag"]?.integer.map { "follower lag \($0)" },
+        ]
+        return "Log: " + facts.compactMap(\.self).joined(separator: ", ") + "\n"
     }
 
     private static func table(ofHints hints: [JSON]) -> String {

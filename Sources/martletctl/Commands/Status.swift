@@ -29,7 +29,8 @@ private enum StatusText {
             clusterLine(cluster) + doubtLines(cluster["doubts"])
             + consensusLine(status["consensus"]) + moveLine(cluster, members)
             + TransferText.describeWaits(status)
-        return summary + nodeLine(node) + loadLines(status["load"] ?? .null) + "\n"
+        return summary + nodeLine(node) + logsLine(status["logs"] ?? .null)
+            + loadLines(status["load"] ?? .null) + "\n"
             + table(members) + ViewText.describe(status["views"]?.elements ?? [])
     }
 
@@ -86,6 +87,13 @@ private enum StatusText {
     private static func list(_ nodes: [JSON]) -> String {
         (nodes.count == 1 ? "node " : "nodes ")
             + nodes.map { "\($0.integer ?? 0)" }.joined(separator: ", ")
+    }
+
+    private static func logsLine(_ logs: JSON) -> String {
+        guard let led = logs["led"]?.integer else { return "" }
+        return "It leads \(Figures.plural(led, "partition log")); "
+            + "follower lag \(logs["lag"]?.integer ?? 0), "
+            + "entries not yet applied by a majority \(logs["entries"]?.integer ?? 0)\n"
     }
 
     private static func nodeLine(_ node: JSON) -> String {

@@ -79,7 +79,9 @@ extension Coordination {
         case .step(let step):
             return request.locking == .claims && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
-        default: return nil
+        case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
+            .fencingToken:
+            return nil
         }
     }
 
@@ -201,7 +203,9 @@ extension Coordination {
             return .done
         }
         // Another leader's clock may be slower.
-        if staged.base.hasLapsed(nowMs: context.now.wallMs), !injected(.expiresWithoutLogging) {
+        var hasExpired = staged.base.hasLapsed(nowMs: context.now.wallMs)
+        if injected(.expiresWithoutLogging) { hasExpired = false }
+        if hasExpired {
             stage(.plain(.delete), in: &staged, nowMs: context.now.wallMs, &context)
             last = log(staged, partition, &store, &context)
             staged = store.copyForLog(handle, as: staged.entry.object)

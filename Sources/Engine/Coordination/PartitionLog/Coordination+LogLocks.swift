@@ -134,7 +134,8 @@ extension Coordination {
                 .integer(0), to: command, until: logs.all[partition.index].replica.last,
                 isWrite: false, partition, &context)
         case .release: respond(to: command.request.origin, .integer(0), &context)
-        default: respond(to: command.request.origin, TransactionStep.lost, &context)
+        case nil, .begin, .run, .prepare, .commit(record: nil):
+            respond(to: command.request.origin, TransactionStep.lost, &context)
         }
         return .done
     }

@@ -39,7 +39,7 @@ extension Coordination {
             let promise = makePromise(partition, context)
             answer(.promise(promise), partition, link, after: context.holdForSync(), &context)
         case .promise(let promise):
-            if !injected(.restartsCounters) { logs.note(counter: promise.counter, &context) }
+            notePeerCounter(promise.counter, &context)
             logs.all[index].candidate?.note(promise, from: node)
             advanceElection(partition, &store, &context)
         case .append(let append):
@@ -66,6 +66,11 @@ extension Coordination {
         let position = logs.all[partition.index].replica.positions.lowerBound.rawValue
         context.effects.append(
             .answer(link, .log(LogMessage(position: position, body)), after: hold))
+    }
+
+    private mutating func notePeerCounter(_ counter: UInt64, _ context: inout ShardContext) {
+        if injected(.restartsCounters) { return }
+        logs.note(counter: counter, &context)
     }
 
     /// Gives way to a ballot, or rejects it if a higher one was promised.
@@ -128,11 +133,12 @@ extension Coordination {
         }
         var hold = Hold.none
         if append.wantsSync || !append.entries.isEmpty {
-            if !injected(.restartsCounters) { logs.note(counter: append.counter, &context) }
+            notePeerCounter(append.counter, &context)
             (ack.stored, ack.applied) = (
                 logs.all[index].replica.last, logs.all[index].replica.applied
             )
-            if !injected(.acknowledgesUnsynced) { hold = context.holdForSync() }
+            hold = context.holdForSync()
+            if injected(.acknowledgesUnsynced) { hold = .none }
         }
         answer(.acknowledgement(ack), partition, link, after: hold, &context)
     }

@@ -107,10 +107,17 @@ struct LeaderState: Sendable {
     }
 
     mutating func narrow(to part: ClosedRange<Position>) {
-        pending = pending.filter { part.contains($0.key.position) }
-        locks = locks.filter { part.contains($0.key.position) }
-        currentKeys = currentKeys.filter { part.contains($0.position) }
+        pending.keepKeys(in: part)
+        locks.keepKeys(in: part)
+        currentKeys = []
         replies.removeAll { !part.contains($0.position) }
         intents.removeAll { !part.contains($0.key.position) }
+    }
+}
+
+extension Dictionary where Key == ObjectKey {
+    /// The result does not depend on the order of iteration.
+    fileprivate mutating func keepKeys(in part: ClosedRange<Position>) {
+        self = filter { part.contains($0.key.position) }
     }
 }

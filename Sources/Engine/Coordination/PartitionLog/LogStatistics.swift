@@ -1,5 +1,6 @@
-internal import MartletEssentials
+public import MartletEssentials
 internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// The state of a shard's partition logs, or of several shards'.
 public struct LogStatistics: Equatable, Sendable {
@@ -27,5 +28,23 @@ public struct LogStatistics: Equatable, Sendable {
     public mutating func add(_ other: LogStatistics) {
         (led, entries, locks) = (led + other.led, entries + other.entries, locks + other.locks)
         lag = max(lag, other.lag)
+    }
+}
+
+/// One node's view of one partition's log.
+public struct LogView: Equatable, Sendable {
+    /// The node whose log this replica has accepted last; nil if it has no copy of the log.
+    public private(set) var leader: NodeNumber?
+    /// Entries that a majority has not applied yet.
+    public private(set) var entries = 0
+    /// The most committed entries that a follower has yet to apply; only the leader knows it.
+    public private(set) var lag: Int?
+
+    init(_ logs: PartitionLogs, _ partition: PartitionID) {
+        guard partition.index < logs.all.count else { return }
+        let log = logs.all[partition.index]
+        if log.replica.accepted != .none { leader = log.replica.accepted.node }
+        entries = log.replica.count
+        lag = log.leader.map { Int(clamping: $0.lag(log.replica)) }
     }
 }

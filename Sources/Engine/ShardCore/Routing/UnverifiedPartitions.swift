@@ -69,7 +69,9 @@ struct UnverifiedPartitions: Sendable {
     func awaitsLog(_ partition: PartitionID) -> Bool { states[partition]?.awaitsLog ?? false }
 
     /// Ascending.
-    var awaitingLogs: [PartitionID] { states.filter(\.value.awaitsLog).keys.sorted() }
+    var awaitingLogs: [PartitionID] {
+        states.sorted { $0.key < $1.key }.filter(\.value.awaitsLog).map(\.key)
+    }
 
     mutating func noteLogRecovered(_ partition: PartitionID) {
         guard awaitsLog(partition) else { return }
