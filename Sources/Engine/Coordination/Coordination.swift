@@ -51,6 +51,8 @@ struct Coordination: Sendable {
     var branches: [ObjectKey: Branch] = [:]
     /// When each peer last became unreachable. Looked up and never iterated.
     var driversLostNs: [NodeNumber: UInt64] = [:]
+    /// When a connection to any peer last opened.
+    private(set) var linkOpenedNs: UInt64?
     var logs = PartitionLogs()
     var recentClaims = RecentClaims()
     var startupLinks = StartupLinks()
@@ -141,6 +143,8 @@ struct Coordination: Sendable {
             recentClaims.noteStart(nowMs: context.now.wallMs)
         }
         if startupLinks.isWaiting { wakeRetries(&context) }
+        linkOpenedNs = context.now.monotonicNs
+        for branch in sortedBranches { announceBranch(of: branch.key, &context) }
     }
 
     mutating func noteLinkClosed(to node: NodeNumber) { forwarding.clocks.forget(node) }

@@ -33,7 +33,7 @@ extension Server {
     /// Gives it a wall clock that is so far ahead, from its next start on.
     func useClock(aheadSeconds: Int) throws -> FakeClock {
         let clock = try FakeClock(aheadSeconds: aheadSeconds)
-        place.launcher = clock.launcher
+        place.launcher += clock.launcher
         return clock
     }
 }

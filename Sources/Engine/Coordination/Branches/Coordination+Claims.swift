@@ -1,10 +1,12 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletReplication
 
 /// What a transaction's locks do to other commands, and how they end without its driver.
 ///
@@ -144,6 +146,26 @@ extension Coordination {
     mutating func renewLocks(on key: ObjectKey, _ now: Now) {
         let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
         keyLocks.update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
+    }
+
+    /// Requests a branch's lock again at all replicas, since one has just connected and may not
+    /// know of it. Its own transactions would wait for the key out of order, and in the end take it
+    /// too.
+    ///
+    /// Nobody waits for the responses, and a replica that has the lock ignores the request.
+    mutating func announceBranch(of key: ObjectKey, _ context: inout ShardContext) {
+        guard let branch = branches[key] else { fatalError("no branch is open") }
+        let replicas = branch.locks.replicas
+        let leaseMs = max(1, context.remainingMs(until: branch.expiresNs))
+        let claim = TransactionClaim(id: branch.id, leaseMs: leaseMs, mayWrite: true)
+        let message = PeerMessage.lock(
+            id: branch.locks.round, key: PeerKey(key), mode: LockMode(.shared, claim: claim),
+            fingerprint: branch.staged.base.fingerprint, patienceMs: Self.leaseMsMax)
+        for place in 0..<replicas.holders
+        where place != replicas.own && context.routing.canReach(replicas.nodes[place]) {
+            branches[key]?.locks.places.insert(place)
+            context.send(message, to: replicas.nodes[place], about: replicas)
+        }
     }
 
     /// An arbiter that has failed may return without its locks, so this replica takes its part for

@@ -10,7 +10,7 @@ internal import MartletReplication
 struct HeldLocks: Sendable {
     let round: UInt64
     let replicas: ReplicaSet
-    let places: PlaceSet
+    var places: PlaceSet
 }
 
 /// The coordinator's side of `ordered` mode.

@@ -27,7 +27,7 @@ struct StartupLinks: Sendable {
         if let endNs = untilNs, endNs <= nowNs { (untilNs, linked) = (0, []) }
     }
 
-    /// Whether the command must wait for a primary of its key, for at most a quarter of its timeout.
+    /// Whether the command must wait for a primary, for at most a quarter of its timeout.
     @inline(never)
     func delays(_ command: PendingCommand, _ replicas: ReplicaSet, nowNs: UInt64) -> Bool {
         let request = command.request
