@@ -19,6 +19,7 @@ extension Keyword {
     static let gt: Keyword = "gt"
     static let idleTime: Keyword = "idletime"
     static let idx: Keyword = "idx"
+    static let ifEqual: Keyword = "ifeq"
     static let incrBy: Keyword = "incrby"
     static let keepTTL: Keyword = "keepttl"
     static let len: Keyword = "len"

@@ -10,9 +10,13 @@ struct CommandWriter: Sendable {
     let keyPrefix: [UInt8]
     let values: ValueMaker
     let keysPerCommand: Int
+    /// What a compare-and-swap expects and writes, so that clients do not conflict.
+    let swapValue: [UInt8]
+    private let swapBulk: [UInt8]
     /// What stands before the digits of a key.
     private let getHead: [UInt8]
     private let setHead: [UInt8]
+    private let swapHead: [UInt8]
     private let incrementHead: [UInt8]
     private let deleteHead: [UInt8]
     private let keyHead: [UInt8]
@@ -33,6 +37,9 @@ struct CommandWriter: Sendable {
         self.keyHead = keyHead
         getHead = head("GET", 2) + keyHead
         setHead = head("SET", 3) + keyHead
+        swapHead = head("SET", 5) + keyHead
+        swapValue = Array(repeating: UInt8(ascii: "x"), count: values.sizes.lowerBound)
+        swapBulk = "$\(swapValue.count)\r\n".utf8 + swapValue + "\r\n".utf8
         let counter = Self.counterPrefix
         incrementHead =
             head("INCR", 2) + Array("$\(prefix.count + counter.count + Self.keyDigits)\r\n".utf8)
@@ -78,6 +85,11 @@ struct CommandWriter: Sendable {
                 appendValue(key, operation.version, &bytes)
             }
         case .ping: bytes.append(contentsOf: Self.ping)
+        case .swap:
+            let isPlain = operation.part == .write
+            appendKeyed(isPlain ? setHead : swapHead, operation.key, &bytes)
+            bytes.append(contentsOf: swapBulk)
+            if !isPlain { bytes += "$4\r\nIFEQ\r\n".utf8 + swapBulk }
         }
     }
 

@@ -176,7 +176,11 @@ final class EtcdClient: Client, StreamHandler {
         if operation.kind == .get || operation.kind == .readModifyWrite && isRead {
             check(Array(call.message.dropFirst(5)), key: operation.key)
         }
-        if operation.kind == .readModifyWrite, isRead {
+        let isMismatch =
+            operation.kind == .swap && isRead
+            && !EtcdWriter.hasSucceeded(transaction: Array(call.message.dropFirst(5)))
+        if isMismatch { driver.readNothing() }
+        if operation.kind == .readModifyWrite && isRead || isMismatch {
             operation.part = .write
             followUps.append(operation)
         } else {

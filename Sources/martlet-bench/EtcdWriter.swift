@@ -23,6 +23,9 @@ struct EtcdWriter: Sendable {
     func append(
         _ operation: WorkloadOperation, stream: UInt32, isFirst: Bool, to bytes: inout [UInt8]
     ) -> Int {
+        if operation.kind == .swap {
+            return appendSwap(operation, stream: stream, isFirst: isFirst, to: &bytes)
+        }
         let isWrite = Self.isWrite(operation)
         let path = isWrite ? Self.put : operation.kind == .delete ? Self.delete : Self.range
         appendHeaders(path: path, stream: stream, isFirst: isFirst, to: &bytes)
@@ -53,15 +56,43 @@ struct EtcdWriter: Sendable {
         return 5 + messageSize
     }
 
+    /// A transaction that compares the value and puts it, or after a mismatch a plain put.
+    private func appendSwap(
+        _ operation: WorkloadOperation, stream: UInt32, isFirst: Bool, to bytes: inout [UInt8]
+    ) -> Int {
+        func field(_ number: UInt8, _ content: [UInt8]) -> [UInt8] {
+            var out = [number << 3 | 2]
+            out.appendSized(content)
+            return out
+        }
+        var key: [UInt8] = []
+        commands.appendKey(of: operation, to: &key)
+        let put = field(1, key) + field(2, commands.swapValue)
+        // A comparison's field 2 is its target, of which 3 is the value.
+        let comparison = [0x10, 3] + field(3, key) + field(7, commands.swapValue)
+        let isPlain = operation.part == .write
+        let message = isPlain ? put : field(1, comparison) + field(2, field(2, put))
+        appendHeaders(
+            path: isPlain ? Self.put : Self.transaction, stream: stream, isFirst: isFirst,
+            to: &bytes)
+        var payload: [UInt8] = [0]
+        payload.appendBigEndian(UInt32(message.count))
+        HTTP2.appendFrame(
+            HTTP2.FrameType.data, flags: HTTP2.Flag.endStream, stream: stream,
+            payload: payload + message, to: &bytes)
+        return 5 + message.count
+    }
+
     private static func isWrite(_ operation: WorkloadOperation) -> Bool {
         switch operation.kind {
         case .set, .insert: true
         case .readModifyWrite: operation.part == .write
-        case .get, .increment, .delete, .getMany, .setMany, .ping: false
+        case .get, .increment, .delete, .getMany, .setMany, .ping, .swap: false
         }
     }
 
     private static let put = Array("/etcdserverpb.KV/Put".utf8)
+    private static let transaction = Array("/etcdserverpb.KV/Txn".utf8)
     private static let range = Array("/etcdserverpb.KV/Range".utf8)
     private static let delete = Array("/etcdserverpb.KV/DeleteRange".utf8)
 
@@ -100,6 +131,11 @@ struct EtcdWriter: Sendable {
     static func value(inRangeResponse message: [UInt8]) throws(DecodingError) -> [UInt8]? {
         guard let pair = try field(2, of: message) else { return nil }
         return try field(5, of: pair) ?? []
+    }
+
+    /// Only the branch for success has an operation, whose response is field 3.
+    static func hasSucceeded(transaction response: [UInt8]) -> Bool {
+        (try? field(3, of: response)) != nil
     }
 
     /// The first occurrence of a field with a length.

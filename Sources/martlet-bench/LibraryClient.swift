@@ -94,7 +94,8 @@ final class LibraryClient: Client {
         case .set, .insert: try await client.set(key, to: value(of: operation))
         case .increment: try await client.incr(key)
         case .delete: try await client.del(key)
-        case .readModifyWrite, .getMany, .setMany, .ping: invariant(false, "not among the kinds")
+        case .readModifyWrite, .getMany, .setMany, .ping, .swap:
+            invariant(false, "not among the kinds")
         }
         return .boolean(true)
     }
@@ -108,7 +109,7 @@ final class LibraryClient: Client {
             case .set, .insert: pipeline.set(key, to: value(of: operation))
             case .increment: pipeline.incr(key)
             case .delete: pipeline.del(key)
-            case .readModifyWrite, .getMany, .setMany, .ping:
+            case .readModifyWrite, .getMany, .setMany, .ping, .swap:
                 invariant(false, "not among the kinds")
             }
         }

@@ -89,7 +89,7 @@ struct OperationSource: Sendable {
             inserted += 1
         case .ping:
             key = 0
-        case .get, .set, .readModifyWrite, .increment, .delete, .getMany, .setMany:
+        case .get, .set, .readModifyWrite, .increment, .delete, .getMany, .setMany, .swap:
             let drawn = chooser.next(of: keyCount + acknowledgedInserts, using: &random)
             key = drawn < keyCount ? drawn : number(ofInsert: drawn - keyCount)
         }

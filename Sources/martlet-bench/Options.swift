@@ -135,7 +135,7 @@ struct Options: Sendable {
     }
 
     private func concludeForEtcd() throws(Failure) {
-        let supported: [OperationKind] = [.get, .set, .insert, .readModifyWrite, .delete]
+        let supported: [OperationKind] = [.get, .set, .insert, .readModifyWrite, .delete, .swap]
         guard workload.mix.allSatisfy({ supported.contains($0.kind) }) else {
             throw .usage("etcd does not support workload '\(workload.name)'")
         }

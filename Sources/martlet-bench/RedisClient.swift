@@ -94,18 +94,20 @@ final class RedisClient: Client {
     ) {
         if operation.part == .asking { return }
         awaited -= 1
+        var needsWrite = operation.kind == .readModifyWrite
         switch content {
         case .error(let line):
             return refused(operation, bytes.text(line), by: lane, nowNs: nowNs)
         case .null:
             driver.readNothing()
+            needsWrite = needsWrite || operation.kind == .swap
         case .bulk(let range) where driver.options.verifies:
             check(range, of: bytes, key: operation.key)
         case .aggregate(let items) where operation.kind == .getMany:
             check(items: items, of: bytes, firstKey: operation.key)
         case .status, .integer, .bulk, .aggregate, .push, .attribute, .other: break
         }
-        if operation.kind == .readModifyWrite, operation.part == .whole {
+        if needsWrite, operation.part == .whole {
             var write = operation
             write.part = .write
             followUps.append(write)

@@ -1,6 +1,6 @@
 /// What one operation does.
 enum OperationKind: Int, CaseIterable, Sendable {
-    case get, set, insert, readModifyWrite, increment, delete, getMany, setMany, ping
+    case get, set, insert, readModifyWrite, increment, delete, getMany, setMany, ping, swap
 
     /// As results show it: the command, or YCSB's word.
     var label: String {
@@ -14,6 +14,7 @@ enum OperationKind: Int, CaseIterable, Sendable {
         case .getMany: "mget"
         case .setMany: "mset"
         case .ping: "ping"
+        case .swap: "cas"
         }
     }
 }
@@ -33,6 +34,7 @@ struct Workload: Sendable {
         Workload("get", "read a key", [(.get, 100)]),
         Workload("set", "overwrite a key", [(.set, 100)]),
         Workload("incr", "increment a counter (uses separate keys)", [(.increment, 100)]),
+        Workload("cas", "compare and swap; a mismatch counts as absent and is SET", [(.swap, 100)]),
         Workload("del", "delete a key", [(.delete, 100)]),
         Workload("mget", "read several keys at once", [(.getMany, 100)]),
         Workload("mset", "overwrite several keys at once", [(.setMany, 100)]),

@@ -109,6 +109,8 @@ extension ClusterScenarios.LinearizableScenarios {
         try cluster[1].start()
         try wait(for: "a leader") { try connection.call("SCARD", "set") == .integer(200) }
         #expect(try connection.call("EXISTS", "other") == .integer(0))
+        let swaps = [["SET", "k", "a"]] + ["b", "c"].map { ["SET", "k", $0, "IFEQ", "a"] }
+        #expect(try connection.pipeline(swaps + [["GET", "k"]]) == [.ok, .ok, .null, .bulk("b")])
     }
 
     @Test func `holders of a lock never overlap, and their tokens grow, while nodes are killed`()

@@ -20,7 +20,7 @@ running: Untyped = runners
 serving: Untyped = servers
 
 # By workload: its title, and the goal as a ratio to etcd.
-GOALS = {"set": ("writes", 3), "get": ("reads", 5)}
+GOALS = {"set": ("writes", 3), "get": ("reads", 5), "cas": ("compare-and-swaps", 3)}
 # Enough keys that every node leads one of them.
 FAILOVER_KEYS = 30
 WAIT_SECONDS_MAX = 30
@@ -78,7 +78,8 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.paragraph(
         "Three nodes each, which sync a write before they answer. Clients are spread over the"
         " nodes. Operations per server CPU-second:")
-    options = ["--keys", 1000 if runner.settings.quick else 20_000, "--value-size", 64]
+    keys = 1000 if runner.settings.quick else 20_000
+    options = ["--keys", keys, "--value-size", 64]
     theirs = programs.start_etcd()
     ours = programs.start_martlet("Martlet ×3", nodes=3, n=3, wal_sync="always")
     serving.set_keyspace(ours.admins[0], "key:", mode="linearizable")
@@ -88,6 +89,10 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
         runner.load(system, options)
     rows = []
     for workload, (title, goal) in GOALS.items():
+        for system in (theirs, ours) if workload == "cas" else ():
+            # After this every comparison succeeds.
+            once = ["--distribution", "sequential", "--operations", keys]
+            runner.load(system, options + once, workload)
         results = runner.alternate([(theirs, False), (ours, False)], options, workload)
         found = running.ratios(results[1], results[0], lambda each: each.per_cpu_second)
         verdict = report.goal(

@@ -27,7 +27,8 @@ enum StringCommands {
                     from: 1, last: 0, step: 1, [.readWrite, .access, .update, .variable],
                     notes: "RW and ACCESS due to the optional `GET` argument",
                     conditional: KeySpec.ConditionalAccess(
-                        options: [.get], from: 3, present: [.readWrite, .access, .update],
+                        options: [.get, .ifEqual], from: 3,
+                        present: [.readWrite, .access, .update],
                         absent: [.overwrite, .update]))
             ],
             complexity: "O(1)",
@@ -90,7 +91,10 @@ enum StringCommands {
             run: .key(setNX)),
     ]
 
-    private enum Condition { case always, ifAbsent, ifPresent }
+    private enum Condition: Equatable {
+        case always, ifAbsent, ifPresent
+        case ifEqual([UInt8])
+    }
 
     /// What `SET` or `GETEX` is asked to do with the key's TTL.
     private enum ExpiryOption: Equatable {
@@ -115,8 +119,10 @@ enum StringCommands {
     private static func set(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let value = arguments.argument(2)
         let options = try parseSetOptions(arguments)
+        var size = value.count
+        if case .ifEqual(let expected) = options.condition { size += expected.count }
         return KeyOperation(
-            options.isBlind ? .blindWrite : .readModifyWrite, payloadSize: value.count,
+            options.isBlind ? .blindWrite : .readModifyWrite, payloadSize: size,
             workload: .stores(value.count), traits: .mayKeepValue
         ) { input throws(CommandFailure) in
             try assign(value, options, input)
@@ -130,8 +136,13 @@ enum StringCommands {
         var index = 3
         while index < arguments.argumentCount {
             switch arguments.keyword(index) {
-            case .nx where options.condition != .ifPresent: options.condition = .ifAbsent
-            case .xx where options.condition != .ifAbsent: options.condition = .ifPresent
+            case .nx where options.condition == .always || options.condition == .ifAbsent:
+                options.condition = .ifAbsent
+            case .xx where options.condition == .always || options.condition == .ifPresent:
+                options.condition = .ifPresent
+            case .ifEqual where options.condition == .always && index + 1 < arguments.argumentCount:
+                index += 1
+                options.condition = .ifEqual(arguments.argument(index))
             case .get: options.returnsOld = true
             case .keepTTL where !options.expiry.isExpiry: options.expiry = .keep
             default:
@@ -181,6 +192,8 @@ enum StringCommands {
         switch options.condition {
         case .ifAbsent where input.exists, .ifPresent where !input.exists:
             return Outcome(old ?? .null)
+        case .ifEqual(let expected):
+            guard try reply(input) == .bulk(expected) else { return Outcome(old ?? .null) }
         case .always, .ifAbsent, .ifPresent: break
         }
         // A value that has already expired would never be visible.
