@@ -201,6 +201,12 @@ let package = Package(
                 "Records",
                 "Replication",
             ]),
+        library(
+            "Jobs",
+            [
+                "Causality", "Commands", "Engine", "Essentials", "Membership", "Objects",
+                "Placement", "RESP", "Records",
+            ]),
         // Edges.
         shared("TLS"),
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials", "TLS"]),
@@ -226,7 +232,7 @@ let package = Package(
                 "AccessControl",
                 "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus",
                 "ControlPlane", "Engine",
-                "Essentials", "HashSlots", "Hashing",
+                "Essentials", "HashSlots", "Hashing", "Jobs",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RDB", "RESP",
                 "Records", "Scripting", "Settings", "Storage", "TLS",
@@ -237,8 +243,8 @@ let package = Package(
                 "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials",
                 "Hashing",
-                "Histories", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
-                "RESP",
+                "Histories", "Injection", "Jobs", "Membership", "Objects", "PeerProtocol",
+                "Placement", "RESP",
                 "Records",
             ]
         ).skippingExclusivityChecks(),
@@ -306,6 +312,9 @@ let package = Package(
                 "RESP", "Records", "Replication", "Simulator",
                 "Storage",
             ], data: ["Scenarios"]),
+        tests(
+            "JobsTests",
+            ["Commands", "Essentials", "Jobs", "Placement", "RESP", "Records", "Simulator"]),
         tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
@@ -318,14 +327,14 @@ let package = Package(
         tests(
             "AdminTests",
             [
-                "Admin", "Essentials", "Logging", "Membership", "Placement", "Platform", "Settings",
-                "TestSupport",
+                "AccessControl", "Admin", "Essentials", "Logging", "Membership", "Placement",
+                "Platform", "RESP", "Settings", "TestSupport",
             ]),
         tests(
             "ServerTests",
             [
                 "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
-                "Essentials", "Logging",
+                "Essentials", "Jobs", "Logging",
                 "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
                 "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),

@@ -1,4 +1,4 @@
-internal import MartletCommands
+public import MartletCommands
 
 /// Which keys a selector may read and write.
 struct KeyPatterns: Sendable {
@@ -68,7 +68,7 @@ struct KeyPatterns: Sendable {
 
 /// The keys that a command which lists keys may show to a user.
 public struct KeyFilter: Sendable {
-    let globs: [Glob]
+    public let globs: [Glob]
 
     public func shows(_ key: [UInt8]) -> Bool { globs.contains { $0.matches(key) } }
 }

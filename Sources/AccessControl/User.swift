@@ -93,6 +93,14 @@ public struct User: Sendable {
         return globs.contains(where: \.matchesAll) ? nil : KeyFilter(globs: globs)
     }
 
+    /// The commands that the user may run on every key that `keyFilter(for: command)` shows. Nil if
+    /// that is all commands.
+    public func commands(beside command: CommandID) -> [CommandID]? {
+        let rules = selectors.map(\.commands).filter { $0.allows(command) }
+        guard !rules.allSatisfy(\.allowsAll) else { return nil }
+        return CommandID.allCases.filter { other in rules.allSatisfy { $0.allows(other) } }
+    }
+
     /// Whether any of the user's key patterns allows reading the key.
     public func mayRead(_ key: [UInt8]) -> Bool {
         selectors.contains { $0.keys.readable.contains { $0.matchesAll || $0.matches(key) } }

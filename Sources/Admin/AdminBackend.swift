@@ -1,5 +1,7 @@
+public import MartletAccessControl
 public import MartletMembership
 public import MartletPlacement
+public import MartletRESP
 
 /// What the admin port asks of the node.
 ///
@@ -59,6 +61,8 @@ public protocol AdminBackend: Sendable {
     /// Raises the feature level to the highest that this node supports, and waits for the commit.
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport
     func explain(key: [UInt8], in database: Database) throws(AdminError) -> KeyReport
+    /// Runs a `DKEYS` command that does not wait for a job.
+    func runKeysCommand(_ arguments: [[UInt8]], as user: User) throws(AdminError) -> Reply
     func metrics() throws(AdminError) -> [Metric]
 }
 

@@ -8,7 +8,8 @@ enum AdminRights {
     /// Why the user may not make the request; nil if it may.
     static func refusal(of request: HTTPRequest, by user: User) -> String? {
         let hasFullAccess = user.mayRun(.configSet) && user.mayRun(.shutdown)
-        guard request.isReadOnly else {
+        // The permissions of `DKEYS` apply to these.
+        guard request.isReadOnly || AdminRouter.jobPaths.contains(request.path) else {
             return hasFullAccess ? nil : "this user may not change anything: it needs '+@admin'"
         }
         guard hasFullAccess || user.mayRun(.info) else {

@@ -43,6 +43,10 @@ public import MartletSettings
 ///     GET  /v1/upgrade    `UpgradeReport`
 ///     POST /v1/upgrade/finalize   raises the cluster's feature level
 ///     GET  /v1/explain    `KeyReport`; `?key=` percent-encoded, and optionally `&db=`
+///     POST /v1/jobs       starts a job: `{"kind": "aggregate", "match": "user:*"}`
+///     GET  /v1/jobs       the jobs; with `?id=` one job and its result
+///     DELETE /v1/jobs     cancels the job `?id=`
+///     GET  /v1/hot-keys   the most read and written keys; optionally `?count=`
 ///     GET  /v1/config     `{"settings": [{"name", "value"}]}`; `?pattern=` as for CONFIG GET
 ///     PUT  /v1/config     `{"name", "value"}` changes a setting (POST does, too)
 ///     POST /v1/config/rewrite   makes the configuration file say what the server does
@@ -91,13 +95,14 @@ public struct AdminRouter: Sendable {
         ("/v1/upgrade", ["GET"]), ("/v1/upgrade/finalize", ["POST"]),
         ("/v1/explain", ["GET"]), ("/v1/config", ["GET", "PUT", "POST"]),
         ("/v1/config/rewrite", ["POST"]), ("/v1/metrics", ["GET"]),
+        ("/v1/jobs", ["GET", "POST", "DELETE"]), ("/v1/hot-keys", ["GET"]),
     ]
 
     public func respond(to request: HTTPRequest) -> HTTPResponse {
         // Probes of an orchestrator have no password, and these two give nothing away.
         let access = AdminAccess(
             configuration: configuration.current, logins: logins, users: users, audit: audit)
-        guard !Self.probes.contains(request.path) else { return route(request, access) }
+        guard !Self.probes.contains(request.path) else { return route(request, access, as: nil) }
         switch access.check(request) {
         case .refused(let refusal):
             if refusal.delayMs > 0 {
@@ -105,14 +110,17 @@ public struct AdminRouter: Sendable {
             }
             return refusal
         case .admitted(let user):
-            let response = route(request, access)
+            let response = route(request, access, as: user)
             let isRouted = ![404, 405].contains(response.status)
             if !request.isReadOnly, isRouted { record(request, by: user, response) }
             return response
         }
     }
 
-    private func route(_ request: HTTPRequest, _ access: AdminAccess) -> HTTPResponse {
+    /// - Parameter user: nil for a probe.
+    private func route(_ request: HTTPRequest, _ access: AdminAccess, as user: User?)
+        -> HTTPResponse
+    {
         // libmicrohttpd leaves out the body of an answer to HEAD.
         let method = request.method == "HEAD" ? "GET" : request.method
         if method == "GET", let file = AdminPage.file(at: request.path) { return file }
@@ -128,6 +136,9 @@ public struct AdminRouter: Sendable {
         if method != "GET", let refusal = access.refusalToChange(of: request) { return refusal }
 
         do throws(AdminError) {
+            if let user, Self.jobPaths.contains(request.path) {
+                return try answerJobs(request, method, as: user)
+            }
             return try answer(request, method)
         } catch {
             switch error {

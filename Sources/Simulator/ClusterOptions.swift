@@ -1,6 +1,7 @@
 internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletMembership
 internal import MartletPlacement
 
@@ -42,6 +43,9 @@ struct ClusterOptions {
     var valueSizeMax = 16 << 20
     /// Of each shard; nil for the engine's own.
     var bounds = Bounds()
+    var jobs = JobSettings()
+    /// What a record costs a job's worker.
+    var jobRecordNs: UInt64 = 0
     /// Work that has waited for longer keeps new work away (`overload-delay`); 0: none does.
     var waitMsMax = 0
     /// Nodes 1 to this one vote at first.

@@ -122,6 +122,9 @@ final class Machine {
 /// What is in a running node's memory: the machines of the engine, and what the server keeps for
 /// them.
 final class Process {
+    /// Nil until a job needs it.
+    var jobs: NodeJobs?
+
     /// One data plane and its loop.
     final class Shard {
         var plane: DataPlane

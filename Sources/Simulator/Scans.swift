@@ -2,6 +2,7 @@ internal import MartletCausality
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
@@ -157,7 +158,7 @@ struct Scans {
 
     /// Has another node carry out a command; `done` is told within the time-out.
     func call(
-        _ words: [[UInt8]], on node: Int, from place: Cluster.LoopID,
+        _ words: [[UInt8]], on node: Int, from place: Cluster.LoopID, timeoutMs: UInt64? = nil,
         done: @escaping (Reply?) -> Void
     ) {
         cluster.lastCall += 1
@@ -169,7 +170,7 @@ struct Scans {
         cluster.calls[id] = done
         cluster.plan(
             .due(place) { endCall(id, nil) },
-            inNs: UInt64(cluster.options.consistency.timeoutMs) * 1_000_000)
+            inNs: (timeoutMs ?? UInt64(cluster.options.consistency.timeoutMs)) * 1_000_000)
     }
 
     /// - Parameter bytes: the reply; nil where none has come in time.
@@ -196,6 +197,10 @@ struct Scans {
                 .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
         }
         guard arguments != CountRound.question else { return answer(countLed(by: index).reply) }
+        if arguments.first == JobBoard.peerCommand {
+            NodeJobs.board(of: index, in: cluster)?.serve(arguments, done: answer)
+            return
+        }
         guard let scan = try? PageScan.asked(by: arguments)
         else { return cluster.violations.append("a node asked another for what no node asks") }
         scanHeld(scan, place) { answer($0.reply) }

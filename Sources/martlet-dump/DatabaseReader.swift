@@ -8,6 +8,7 @@ struct DatabaseReader: Sendable {
     private static let pageKeys = 500
     /// A page ends with the key that makes it larger.
     private static let pageBytes: Int64 = 8 << 20
+    private static let pagesAheadMax = 6
 
     let client: Martlet
     let database: Int
@@ -23,7 +24,45 @@ struct DatabaseReader: Sendable {
         return false
     }
 
-    func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
+    /// Reads all keys from a cursor on, and passes them to `take` in order. Several pages are read
+    /// at once, so all nodes work while the file is written.
+    ///
+    /// - Parameter take: also gets the cursor after the keys, unless more keys precede that.
+    func readAll(from start: [UInt8], _ take: ([DumpedKey], [UInt8]?) throws -> Void) async throws {
+        var ahead: [(read: Task<([DumpedKey], rest: [[Key]]), any Error>, next: [UInt8])] = []
+        defer { for page in ahead { page.read.cancel() } }
+        var (cursor, failure): ([UInt8]?, (any Error)?) = (start, nil)
+        while cursor != nil || !ahead.isEmpty {
+            if let from = cursor.take() {
+                do {
+                    let (next, names) = try await scan(from: from)
+                    ahead.append((Task { try await readFirstGroup(of: names) }, next))
+                    if next != Self.firstCursor { cursor = next }
+                } catch {
+                    // The pages before it are written first, so that a resumed run starts here.
+                    failure = error
+                }
+                if cursor != nil, ahead.count < Self.pagesAheadMax { continue }
+            }
+            guard !ahead.isEmpty else { break }
+            let page = ahead.removeFirst()
+            var (keys, rest) = try await page.read.value
+            while !rest.isEmpty {
+                try take(keys, nil)
+                keys = try await read(rest.removeFirst())
+            }
+            try take(keys, page.next)
+        }
+        if let failure { throw failure }
+    }
+
+    /// Further groups are read in turn, which bounds the memory.
+    private func readFirstGroup(of names: [Key]) async throws -> ([DumpedKey], rest: [[Key]]) {
+        let groups = try await divide(names)
+        return (try await read(groups[0]), Array(groups.dropFirst()))
+    }
+
+    private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
         // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
         let (next, names) = try await client.insist {
             try await client.command(
@@ -33,7 +72,7 @@ struct DatabaseReader: Sendable {
     }
 
     /// One group at least.
-    func divide(_ names: [Key]) async throws -> [[Key]] {
+    private func divide(_ names: [Key]) async throws -> [[Key]] {
         var pipeline = Pipeline()
         for name in names {
             try pipeline.command(words: ["MEMORY", "USAGE", name], on: name, isRead: true)
@@ -52,7 +91,7 @@ struct DatabaseReader: Sendable {
     }
 
     /// Without those that have gone meanwhile.
-    func read(_ names: [Key]) async throws -> [DumpedKey] {
+    private func read(_ names: [Key]) async throws -> [DumpedKey] {
         var pipeline = Pipeline()
         for name in names {
             try pipeline.command(words: ["DEXPORT", name], on: name, isRead: true)

@@ -11,17 +11,10 @@ extension Export {
             var writer = RDBWriter(version: version)
             for reader in readers {
                 if reader.database != 0 { writer.select(database: UInt8(reader.database)) }
-                var cursor = DatabaseReader.firstCursor
-                repeat {
-                    let (next, names) = try await reader.scan(from: cursor)
-                    for group in try await reader.divide(names) {
-                        for key in try await reader.read(group) {
-                            append(key, to: &writer, version, &progress)
-                        }
-                        try file.write(writer.take())
-                    }
-                    cursor = next
-                } while cursor != DatabaseReader.firstCursor
+                try await reader.readAll(from: DatabaseReader.firstCursor) { keys, _ in
+                    for key in keys { append(key, to: &writer, version, &progress) }
+                    try file.write(writer.take())
+                }
             }
             try file.write(writer.finish())
             try file.synchronize()

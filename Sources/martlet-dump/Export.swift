@@ -31,11 +31,9 @@ struct Export {
                 reader = readers.removeFirst()
                 (page.database, page.cursor) = (reader.database, DatabaseReader.firstCursor)
             }
-            let (next, names) = try await reader.scan(from: page.cursor)
-            let groups = try await reader.divide(names)
-            for (index, group) in groups.enumerated() {
-                page.keys = try await reader.read(group)
-                if index == groups.count - 1 {
+            try await reader.readAll(from: page.cursor) { keys, next in
+                page.keys = keys
+                if let next {
                     let isAtEnd = next == DatabaseReader.firstCursor
                     page.isLast = isAtEnd && readers.isEmpty
                     page.cursor = isAtEnd && !page.isLast ? [] : next

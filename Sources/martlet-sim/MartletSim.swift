@@ -106,7 +106,10 @@ internal import MartletSimulator
         }
         let result = try simulate(first.seed, options, eventsMax: options.events)
         Output.write("\n" + Report.text(of: result))
-        let drill = options.wantsRaces ? " --races" : options.wantsLogs ? " --linearizable" : ""
+        let drill =
+            options.wantsRaces
+            ? " --races"
+            : options.wantsLogs ? " --linearizable" : options.wantsQueries ? " --queries" : ""
         Output.write("again: martlet-sim --seed \(first.seed)\(drill)\n")
     }
 }

@@ -27,6 +27,8 @@ struct Options: Sendable, Equatable {
     var wantsRaces = false
     /// Run only each seed's drill of linearizable keys.
     var wantsLogs = false
+    /// Run only each seed's drill of cluster-wide jobs.
+    var wantsQueries = false
     /// The one deliberate bug to hunt for.
     var bug: String?
     /// The file with the seeds that last found each bug.
@@ -57,6 +59,7 @@ struct Options: Sendable, Equatable {
                             linearizable and that waiters are served
           --linearizable    only use linearizable keys under faults, and check that the
                             histories are strictly serializable
+          --queries         only run cluster-wide jobs under faults, and check their results
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
@@ -122,6 +125,7 @@ struct Options: Sendable, Equatable {
         case "--bugs": wantsBugs = true
         case "--races": wantsRaces = true
         case "--linearizable": wantsLogs = true
+        case "--queries": wantsQueries = true
         case "--all-pairs": wantsAllPairs = true
         case "--help", "-h": wantsHelp = true
         case "--version": wantsVersion = true
@@ -163,7 +167,8 @@ struct Options: Sendable, Equatable {
             ("--record", "--seed"), ("--record", "--kind"), ("--races", "--bugs"),
             ("--races", "--bug"), ("--races", "--all-pairs"), ("--linearizable", "--races"),
             ("--linearizable", "--bugs"), ("--linearizable", "--bug"),
-            ("--linearizable", "--all-pairs"),
+            ("--linearizable", "--all-pairs"), ("--queries", "--races"), ("--queries", "--bug"),
+            ("--queries", "--linearizable"), ("--queries", "--bugs"), ("--queries", "--all-pairs"),
         ] where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
@@ -192,6 +197,7 @@ extension Options {
     /// Runs a seed without an injected bug.
     func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
         if wantsLogs { return try SimulationResult(logging: seed, eventsMax: eventsMax) }
+        if wantsQueries { return try SimulationResult(querying: seed, eventsMax: eventsMax) }
         return wantsRaces
             ? try SimulationResult(racing: seed, eventsMax: eventsMax)
             : try SimulationResult(running: seed, eventsMax: eventsMax)

@@ -18,7 +18,7 @@ struct Subcommand: Sendable {
 
     /// In the order of the help.
     static let all: [Subcommand] = [
-        status, ring, hints, repair, explain, keyspace, plan, commit, pause, resume, abort,
+        status, ring, hints, repair, explain, keys, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
         backup, upgrade, autoscale, balance, config, metrics, placement, tls, version, help,
     ]
@@ -29,6 +29,7 @@ struct Subcommand: Sendable {
     func onlyLooks(_ words: [String]) -> Bool {
         switch name {
         case "repair": words.first != "now"
+        case "keys": words.first == "hot" || words.first == "jobs"
         case "upgrade": words.first == "status"
         case "status", "ring", "hints", "explain", "plan", "transfers", "metrics": true
         default: false

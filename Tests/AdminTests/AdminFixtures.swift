@@ -1,6 +1,8 @@
+import MartletAccessControl
 import MartletEssentials
 import MartletMembership
 import MartletPlacement
+import MartletRESP
 import Synchronization
 
 @testable import MartletAdmin
@@ -181,6 +183,11 @@ final class FixedBackend: AdminBackend {
         var report = try repair(listsPartitions: order.part != .all)
         report.begun = RepairReport.Begun(now: 0, later: 1, nodes: [2])
         return report
+    }
+
+    func runKeysCommand(_ arguments: [[UInt8]], as _: User) throws(AdminError) -> Reply {
+        try check()
+        return .map([.bulk("arguments"), .array(arguments.map { .bulk($0) })])
     }
 
     func explain(key: [UInt8], in _: Database) throws(AdminError) -> KeyReport {

@@ -6,7 +6,7 @@ from pathlib import Path
 
 # What it is compared with. What Martlet is built with, tools/setup knows.
 PACKAGES = {
-    "linearizable": ["etcd-server"],
+    "linearizable": ["etcd-server"], "jobs": ["redis-tools"],
     "etcd": ["etcd-server", "etcd-client"], "failover": [], "hints": [], "fairness": [],
     "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [], "types": ["redis-tools"],
     "instructions": ["valgrind", "binutils"], "client": ["valgrind", "redis-tools"],

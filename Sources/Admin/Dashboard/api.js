@@ -12,13 +12,18 @@ export class RequestError extends Error {
 }
 
 /** Paths are relative, so that the page works over TLS and below a reverse proxy's prefix. */
-export async function get(path) {
+export const get = path => send(path, {});
+
+export const post = (path, body) => send(path,
+  { method: "POST", headers: { "Content-Type": "application/json" }, body: JSON.stringify(body) });
+
+async function send(path, options) {
   const url = new URL(path, document.baseURI);
   // fetch refuses a URL with credentials. The browser sends those of the page by itself.
   url.username = url.password = "";
   let response, text;
   try {
-    response = await fetch(url, { cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
+    response = await fetch(url, { ...options, cache: "no-store", signal: AbortSignal.timeout(timeoutMs) });
     text = await response.text();
   } catch (error) {
     throw new RequestError(error.name === "TypeError"

@@ -5,6 +5,7 @@ import { readCluster } from "./cluster.js";
 import { byId } from "./dom.js";
 import { startExplain } from "./explain.js";
 import { History } from "./history.js";
+import { followHotKeys, startUsage } from "./keys.js";
 import { showMaintenance } from "./maintenance.js";
 import { showNodes } from "./nodes.js";
 import { showPlan } from "./plan.js";
@@ -61,5 +62,7 @@ async function refresh() {
 
 startTheme();
 startExplain(partition => ring.markKey(partition));
+startUsage();
+followHotKeys();
 setInterval(updateFreshness, 1000);
 refresh();

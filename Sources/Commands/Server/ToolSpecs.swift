@@ -113,8 +113,7 @@ enum ToolSpecs {
             else { throw .syntax }
         }
         return ObjectCommands.inspection { input in
-            // The value, plus an overhead that is about the same for every key.
-            Outcome(.integer(Int64(input.size + 64)))
+            Outcome(.integer(Int64(input.size + KeyFacts.overhead)))
         }
     }
 }

@@ -26,6 +26,7 @@ public enum CommandTable {
         ScriptSpecs.all,
         AccessSpecs.all,
         DynamoCommands.all,
+        JobSpecs.all,
     ]
 
     /// Includes the internal commands, which only nodes send.

@@ -66,6 +66,9 @@ extension Shard: PeerHost {
                     self?.answer(id, $0, on: link)
                 }
             }
+            if serveJobs(arguments, done: { [weak self] in self?.answer(id, $0, on: link) }) {
+                return
+            }
             return keyReader.answer(arguments) { [weak self] in self?.answer(id, $0, on: link) }
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,

@@ -2,6 +2,7 @@ internal import MartletAntiEntropy
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPeerProtocol
@@ -39,6 +40,8 @@ final class Shard {
     private(set) lazy var clients = ClientDesk(
         index: index, loop: loop, node: services, host: self, rules: rules)
     private(set) lazy var keyReader = KeyReader(self)
+    private(set) lazy var jobs = ShardJobs(self)
+    private(set) var hotKeys = HotKeySketch(seed: SystemClock.monotonicNs())
     let peerCalls = PeerCalls()
     let keyQuestions = KeyQuestions()
     let ownRequests = OwnRequests()
@@ -149,6 +152,7 @@ final class Shard {
 
     /// Brings a command to the shard of its key.
     func submit(_ request: consuming Request) {
+        if hotKeys.isDue() { hotKeys.sample(request.operation, on: request.key) }
         let target = services.shard(of: request.key.position)
         if target == index {
             apply(.requested(consume request))
@@ -572,6 +576,7 @@ final class Shard {
     private func secondPassed() {
         clients.secondPassed()
         peers.secondPassed()
+        hotKeys.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
         verification.report(dataPlane.maintenanceStatus)

@@ -406,6 +406,7 @@ public final class Node {
         services.workers.shutdown()
         services.scriptWriter.shutdown()
         services.backgroundWorkers.shutdown()
+        services.jobWorkers.shutdown()
         services.ingestWorker.shutdown()
         do throws(StorageError) {
             try facts.store(trustHorizonMs: horizonMs)

@@ -23,6 +23,8 @@ final class NodeServices: Sendable {
     let workers: WorkerPool
     /// For scans and sweeps that no client waits for.
     let backgroundWorkers: WorkerPool
+    /// For the pages of cluster-wide jobs, which must not delay maintenance.
+    let jobWorkers: WorkerPool
     /// Puts in table files, one at a time. All writes wait for it, so it gives way to nobody.
     let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
     let soleCopies = SoleCopyGuard()
@@ -114,6 +116,8 @@ final class NodeServices: Sendable {
             name: "storage-io", threads: LoadTurns.workers, queueMax: 16_384)
         backgroundWorkers = WorkerPool(
             name: "background-io", threads: 2, queueMax: 4096, isBackground: true)
+        jobWorkers = WorkerPool(
+            name: "jobs", threads: min(hosts.count, 4), queueMax: 256, isBackground: true)
     }
 
     var shardCount: Int { hosts.count }

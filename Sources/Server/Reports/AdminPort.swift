@@ -1,8 +1,10 @@
+internal import MartletAccessControl
 internal import MartletAdmin
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletRESP
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -118,6 +120,7 @@ final class StartingNode: AdminBackend {
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport { throw refusal }
     func explain(key: [UInt8], in _: Database) throws(AdminError) -> KeyReport { throw refusal }
     func metrics() throws(AdminError) -> [Metric] { throw refusal }
+    func runKeysCommand(_: [[UInt8]], as _: User) throws(AdminError) -> Reply { throw refusal }
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?

@@ -15,6 +15,7 @@ final class ClientDesk {
     let loop: EventLoop
     let node: any ClientServices
     unowned let host: any ClientHost
+    let frequencies = KeyFrequencies()
 
     /// The settings as they stand now.
     private(set) var configuration: Configuration

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlatform
@@ -32,6 +33,8 @@ protocol ClientHost: AnyObject {
     func call(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
     ) -> Bool
+    /// `done` gets the hot keys of the members that answer, and their number.
+    func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void)
     /// Has the shard report such changes to `ChangeFeed.take` from now on.
     func follow(_ interest: FeedInterest)
     /// Whether a client may be read from: not while writes pile up for a disk that lags. Those that
@@ -95,6 +98,9 @@ protocol ClientServices: AnyObject, Sendable {
     func discard(_ value: some Sendable)
     /// Brings a reply to the session that has reserved its place.
     func answer(_ number: UInt64, _ reply: Reply)
+    func run(
+        _ command: KeysCommand, isWanted: @escaping @Sendable () -> Bool,
+        done: @escaping @Sendable (Reply) -> Void)
     /// Runs `work` on the loop with that number.
     func onDesk(_ loop: Int, _ work: @escaping @Sendable (ClientDesk) -> Void)
     /// Runs `collect` on every loop and hands all results, in the order of loops, to `done` on the

@@ -231,9 +231,11 @@ final class ClientSession {
     func perform(_ invocation: Invocation) {
         switch invocation {
         case .key(let request):
+            let isFrequency = pending.command == .objectFrequency && desk.hasCollections
             let sequence = pending.append(
                 .waiting, .request(request), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)
+            if isFrequency { return submitFrequency(of: request, sequence) }
             submit(request, sequence)
         case .plan(var plan):
             plan.select(options.database)

@@ -33,6 +33,19 @@ public struct SimulationResult: Sendable {
         try self.init(running: seed, with: .avoided(.adoptsOwnLog), eventsMax: eventsMax)
     }
 
+    /// Runs the seed's `JobDrill`.
+    public init(querying seed: UInt64, eventsMax: Int = 0) throws {
+        let drill = try JobDrill(seed: seed)
+        let cluster = drill.scene.cluster
+        if eventsMax > 0 {
+            (cluster.trace.topics, cluster.trace.eventsMax) = (.everything, eventsMax)
+        }
+        drill.run()
+        var exercise = Exercise()
+        exercise.checks.add("keys in the results of jobs", drill.judgedCount)
+        self.init(drill.scene, seed: seed, plan: "jobs on \(cluster.options.nodes) nodes", exercise)
+    }
+
     /// Runs a seed on engines that make a mistake.
     init(running seed: UInt64, with mistake: Mistake, eventsMax: Int = 0) throws {
         self = try injecting(mistake.injectedBug) {
@@ -50,11 +63,14 @@ public struct SimulationResult: Sendable {
             cluster.trace.eventsMax = eventsMax
         }
         simulation.run()
-        self.seed = seed
+        self.init(simulation.scene, seed: seed, plan: simulation.plan.text, simulation.exercise)
+    }
+
+    private init(_ scene: Scene, seed: UInt64, plan: String, _ exercise: Exercise) {
+        let cluster = scene.cluster
+        (self.seed, self.plan, self.exercise) = (seed, plan, exercise)
         fingerprint = cluster.fingerprint
-        plan = simulation.plan.text
-        findings = simulation.scene.findings
-        exercise = simulation.exercise
+        findings = scene.findings
         virtualMs = cluster.timeNs / 1_000_000
         events = cluster.trace.takeEvents().map {
             TracedEvent(timeUs: $0.timeNs / 1000, who: $0.who, what: $0.what)

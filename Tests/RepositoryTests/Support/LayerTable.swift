@@ -5,7 +5,7 @@ struct LayerTable {
         "Essentials", "HashSlots", "Hashing", "Histories", "Injection", "MartletBuild",
         "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records", "RDB",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
-        "ControlPlane", "Engine",
+        "ControlPlane", "Engine", "Jobs",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
     let edges = ["Platform", "Storage", "TLS"]

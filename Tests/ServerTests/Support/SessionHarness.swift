@@ -1,5 +1,6 @@
 import MartletCommands
 import MartletEssentials
+import MartletJobs
 import MartletLogging
 import MartletMembership
 import MartletPlatform
@@ -155,6 +156,7 @@ final class SessionHarness: ClientHost {
     func call(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
     ) -> Bool { false }
+    func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void) { done(HotKeys(adding: []), 1) }
     func follow(_ interest: FeedInterest) {}
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func canReach(_ node: NodeNumber) -> Bool { true }
@@ -205,6 +207,11 @@ private final class SessionServices: ClientServices {
     func takePosted() -> [Work] { posted.withLock { exchange(&$0, with: []) } }
 
     func discard(_ value: some Sendable) {}
+
+    func run(
+        _ command: KeysCommand, isWanted: @escaping @Sendable () -> Bool,
+        done: @escaping @Sendable (Reply) -> Void
+    ) { done(.error("ERR the harness runs no jobs")) }
 
     func answer(_ number: UInt64, _ reply: Reply) {
         onDesk(0) { $0.sessions.complete(number, reply) }

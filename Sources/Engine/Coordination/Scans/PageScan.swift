@@ -18,7 +18,7 @@ public struct PageScan: Sendable {
     public var keysMax: Int
     /// In a peer's request: the ID of the `KeyShare` that it expects this node to store; 0 for all
     /// keys.
-    var share: UInt64?
+    public var share: UInt64?
 
     /// Some milliseconds of a worker's time.
     public static let pageRecordsMax = 10_000

@@ -9,12 +9,12 @@ public struct ScanQuorum: Sendable, Equatable {
     public let needed: Int
     public let nodes: [NodeNumber]
 
-    init(needed: Int, of nodes: [NodeNumber]) {
+    public init(needed: Int, of nodes: [NodeNumber]) {
         self.needed = needed
         self.nodes = nodes
     }
 
-    fileprivate func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
+    public func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
 }
 
 /// Reads one page of a scan from a quorum of replicas.

@@ -22,6 +22,7 @@ enum SessionCommands {
         add(ConfigurationCommands.self)
         add(ConnectionCommands.self)
         add(FunctionCommands.self)
+        add(JobCommands.self)
         add(PubSubCommands.self)
         add(ScanCommands.self)
         add(ScriptCommands.self)
