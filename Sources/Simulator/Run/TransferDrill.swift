@@ -68,6 +68,7 @@ final class TransferDrill {
         disturbance = Disturbance.allCases[Int.random(in: 0..<3, using: &random)]
         if disturbance == .crashes {
             (options.nodes, options.n) = random.oneIn(5) ? (1, 1) : (max(options.nodes, 3), 3)
+            options.confirmsEpoch = true
         }
         options.bounds.inlineCells = random.oneIn(2) ? 1 : nil
         scene = Scene(try Cluster(options))
@@ -84,7 +85,8 @@ final class TransferDrill {
         let numbers = setup.map { cluster.submit($0, at: 1) }
         wait(msMax: 10_000) { numbers.allSatisfy { cluster.clients[$0].reply != nil } }
         guard numbers.allSatisfy({ cluster.clients[$0].reply?.isError == false }) else { return }
-        for _ in 0..<Self.steps where scene.findings.isEmpty && !cluster.isBroken {
+        let steps = disturbance == .crashes ? 3 * Self.steps : Self.steps
+        for _ in 0..<steps where scene.findings.isEmpty && !cluster.isBroken {
             for client in open.indices where !isBusy(client) && random.oneIn(2) { begin(client) }
             reshaping?.step()
             if disturbance == .crashes { crashIfDue() }
@@ -242,9 +244,15 @@ final class TransferDrill {
     private func step() {
         if let (node, untilNs) = down, untilNs <= cluster.timeNs {
             cluster.start(node)
-            (down, nextCrashNs) = (nil, cluster.timeNs + 1_500_000_000)
+            (down, nextCrashNs) = (nil, cluster.timeNs + 400_000_000)
         }
         janitors.tend(sweeps: nextCrashNs > 0)
+        // Nothing hangs here, so only a deadlock makes a round go on without a lock.
+        for node in cluster.members where disturbance != .moves && scene.findings.isEmpty {
+            if node.process?.shards.contains(where: { $0.plane.counters.lockTimeouts > 0 }) == true {
+                fail("a lock has timed out at \(node.name)")
+            }
+        }
         let stepMs = UInt64(cluster.options.weather.messageMs)
         cluster.wait(ms: UInt64.random(in: 1...2 * stepMs + 4, using: &random))
     }
