@@ -162,6 +162,8 @@ public enum PeerMessage: Sendable, Equatable {
         case unreadable = 8
         /// The node is about to end, and coordinates nothing new.
         case leaving = 9
+        /// A lock may not wait for a transaction's, or a transaction's for another lock.
+        case locked = 10
     }
 }
 

@@ -97,7 +97,7 @@ struct Trace {
         case .lock(let id, let key, let mode, _, _):
             keys[id] = key.bytes
             return "lock \(Text.show(key.bytes))"
-                + (mode.strength == .shared ? "" : ", exclusively")
+                + (mode.isExclusive ? ", exclusively" : "")
                 + (mode.claim.map { ", for transaction \($0.id.serial)" } ?? "")
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes

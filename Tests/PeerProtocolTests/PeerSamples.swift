@@ -50,14 +50,16 @@ enum PeerSamples {
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
         .epochWanted(id: 19),
         .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
-        .lock(id: 27, key: key, mode: .plain(.exclusive), fingerprint: .max, patienceMs: 1000),
+        .lock(
+            id: 27, key: key, mode: .plain(isExclusive: true, Arbiters(NodeNumber(rawValue: 1))),
+            fingerprint: .max, patienceMs: 1000),
         .lock(
             id: 31, key: key,
             mode: .transaction(
-                .secondExclusive,
+                isExclusive: false, Arbiters(NodeNumber(rawValue: 1), NodeNumber(rawValue: 300)),
                 TransactionClaim(
                     id: TransactionID(driver: NodeNumber(rawValue: 2), run: .max, serial: 300),
-                    leaseMs: 5000, mayWrite: true)), fingerprint: 1,
+                    leaseMs: 5000, mayWrite: true, mayWait: false)), fingerprint: 1,
             patienceMs: 1000),
         .unlock(27, key),
         .wait(WaitMessage(.renew, waiter: .max, key: key, want: .sortedSet, sinceMs: 28)),

@@ -24,6 +24,7 @@ struct Coordination: Sendable {
         /// A transaction has asked for the key's lock.
         case claimArrived(ObjectKey)
         case ownLockGranted(round: UInt64)
+        case ownLockRefused(round: UInt64)
         /// - Parameter write: the write that counts the hint towards its quorum, if any.
         case keepHint(
             ObjectKey, record: [UInt8], target: NodeNumber,
@@ -51,8 +52,6 @@ struct Coordination: Sendable {
     var branches: [ObjectKey: Branch] = [:]
     /// When each peer last became unreachable. Looked up and never iterated.
     var driversLostNs: [NodeNumber: UInt64] = [:]
-    /// When a connection to any peer last opened.
-    private(set) var linkOpenedNs: UInt64?
     var logs = PartitionLogs()
     var recentClaims = RecentClaims()
     var startupLinks = StartupLinks()
@@ -143,8 +142,6 @@ struct Coordination: Sendable {
             recentClaims.noteStart(nowMs: context.now.wallMs)
         }
         if startupLinks.isWaiting { wakeRetries(&context) }
-        linkOpenedNs = context.now.monotonicNs
-        for branch in sortedBranches { announceBranch(of: branch.key, &context) }
     }
 
     mutating func noteLinkClosed(to node: NodeNumber) { forwarding.clocks.forget(node) }
@@ -198,6 +195,8 @@ struct Coordination: Sendable {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch FlightKind(of: id) {
+        case .read where refusal == .locked || lacksArbiter(id, node, refusal, &context):
+            backOff(id, &store, &context)
         case .read:
             noteRead(id, .failed, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
@@ -221,10 +220,8 @@ struct Coordination: Sendable {
         stalledPeers.tick(nowNs: context.now.monotonicNs)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
-        if startupLinks.isWaiting {
-            startupLinks.tick(nowNs: context.now.monotonicNs)
-            wakeRetries(&context)
-        }
+        startupLinks.tick(nowNs: context.now.monotonicNs)
+        wakeRetries(&context)
         if context.routing.linearizable.isUsed { tickLogs(&store, &context) }
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)
@@ -237,6 +234,7 @@ struct Coordination: Sendable {
         case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
         case .grantLocks(let key): grantLocks(on: key, &store, &context)
         case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
+        case .ownLockRefused(let id): backOff(id, &store, &context)
         case .ownLockGranted(let id):
             noteLockResponse(id, from: context.routing.node, &store, &context)
         case .keepHint(let key, let record, let target, let write):

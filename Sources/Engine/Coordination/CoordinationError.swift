@@ -43,7 +43,7 @@ enum CoordinationError {
         "the key is linearizable, and no majority of its replicas has a leader")
     static let logBusy = Reply.error(
         "TRYAGAIN", .notDone,
-        "the key has waited too long for a leader, a transaction or a change of its mode")
+        "the key has waited too long for a leader, a lock or a change of its mode")
     static let blockNotAtomic = Reply.error(
         "ERR this MULTI block cannot run on linearizable keys: it is too large, or has a command "
             + "that uses causal contexts or no key")

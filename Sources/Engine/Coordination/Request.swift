@@ -62,9 +62,9 @@ public struct Request: Sendable {
     /// What the first step of a transaction asks for.
     var claim: TransactionClaim? {
         guard let step = operation.transactionStep,
-            case .begin(let leaseMs, let mayWrite, _) = step.kind
+            case .begin(let leaseMs, let mayWrite, let mayWait) = step.kind
         else { return nil }
-        return TransactionClaim(id: step.id, leaseMs: leaseMs, mayWrite: mayWrite)
+        return TransactionClaim(id: step.id, leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait)
     }
 
     /// Only a client's own node forwards its commands, so that none travels in circles.

@@ -74,6 +74,7 @@ extension KeyDescription.UnknownReason {
         case .refused(.diskFull): "its disk is full"
         case .refused(.late): "the request timed out in its queue"
         case .refused(.clock): "its clock offset is too large"
+        case .refused(.locked): "has locked the key"
         case .refused(.leaving): "is shutting down"
         }
     }

@@ -6,7 +6,7 @@ internal import MartletRecords
 /// One key of a `Transaction`, at the coordinator that has locked it.
 struct Branch: Sendable {
     let id: TransactionID
-    var locks: HeldLocks
+    let locks: HeldLocks
     var staged: StagedObject
     /// The time that its commands see: as in Redis, no key expires during a transaction.
     let nowMs: UInt64

@@ -56,9 +56,6 @@ extension Coordination {
             id: claim.id, locks: result.heldLocks, staged: store.beginStaging(result.handle),
             nowMs: context.now.wallMs,
             expiresNs: context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000)
-        if let linkOpenedNs, linkOpenedNs > command.arrivedNs {
-            announceBranch(of: request.key, &context)
-        }
         let hold = Hold(
             batch: store.batch(of: result.handle), isDurable: context.settings.acknowledgesDurable)
         respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)

@@ -1,7 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -148,38 +147,55 @@ extension Coordination {
         keyLocks.update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
-    /// Requests a branch's lock again at all replicas, since one has just connected and may not
-    /// know of it. Its own transactions would wait for the key out of order, and in the end take it
-    /// too.
+    /// Whether an arbiter has not taken the lock of a round that involves a transaction. The
+    /// round's other locks name that arbiter, so they would not exclude anybody.
     ///
-    /// Nobody waits for the responses, and a replica that has the lock ignores the request.
-    mutating func announceBranch(of key: ObjectKey, _ context: inout ShardContext) {
-        guard let branch = branches[key] else { fatalError("no branch is open") }
-        let replicas = branch.locks.replicas
-        let leaseMs = max(1, context.remainingMs(until: branch.expiresNs))
-        let claim = TransactionClaim(id: branch.id, leaseMs: leaseMs, mayWrite: true)
-        let message = PeerMessage.lock(
-            id: branch.locks.round, key: PeerKey(key), mode: LockMode(.shared, claim: claim),
-            fingerprint: branch.staged.base.fingerprint, patienceMs: Self.leaseMsMax)
-        for place in 0..<replicas.holders
-        where place != replicas.own && context.routing.canReach(replicas.nodes[place]) {
-            branches[key]?.locks.places.insert(place)
-            context.send(message, to: replicas.nodes[place], about: replicas)
+    /// One that keeps refusing is left out of the next rounds.
+    mutating func lacksArbiter(
+        _ id: UInt64, _ node: NodeNumber, _ refusal: PeerMessage.Refusal?,
+        _ context: inout ShardContext
+    ) -> Bool {
+        // A replica that cannot read the key has granted the lock first.
+        guard keyLocks.claimCount > 0, refusal != .unreadable, refusal != .corrupt,
+            let round = reads.rounds[id], round.isAwaitingLocks,
+            let place = round.replicas.holderPlace(of: node), round.locks.arbiters.contains(place),
+            round.locks.awaited.contains(place), keyLocks.claimsEndNs(on: round.key) != nil
+        else { return false }
+        let nowNs = context.now.monotonicNs
+        let arrivals = queues.waitingLanes(of: round.queue).map {
+            queues[queues.head(of: $0)].command.arrivedNs
         }
+        let waitNs = Self.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+        if context.routing.canReach(node), nowNs >= (arrivals.min() ?? nowNs) + waitNs {
+            stalledPeers.add(node, owing: id, nowNs: nowNs)
+        }
+        return true
     }
 
-    /// An arbiter that has failed may return without its locks, so this replica takes its part for
-    /// the transactions that may have had them. Those that were still waiting there start again.
-    mutating func strengthenClaims(ofArbiter node: NodeNumber, _ context: inout ShardContext) {
-        guard keyLocks.claimCount > 0 else { return }
-        for (key, lock) in keyLocks.all where lock.claim != nil && lock.isGranted {
-            let replicas = context.routing.replicas(of: key)
-            let arbiter = (0..<replicas.primaries).map { replicas.nodes[$0] }.filter {
-                $0 == node || $0 == context.routing.node || context.routing.canReach($0)
-            }.min()
-            guard arbiter == node else { continue }
-            keyLocks.update(on: key) { if $0.owner == lock.owner { $0.strength = .exclusive } }
+    /// A replica has refused the round's lock for one that this node may not know of. The round
+    /// gives up its other locks, so that nobody waits for it, and its commands try again after a
+    /// tick.
+    mutating func backOff(_ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext)
+    {
+        // It has ended, or has gone on without that replica.
+        guard reads.rounds.look(id, { $0?.isAwaitingLocks ?? false }) else { return }
+        let result = reads.end(
+            id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
+        _ = store.releaseSnapshot(result.handle)
+        releaseLocks(of: result, &store, &context)
+        for lane in queues.waitingLanes(of: result.queue) {
+            for entry in queues.commands(in: lane)
+            where queues[entry].command.request.claim?.mayWait == false {
+                respond(to: dequeue(entry).request.origin, TransactionStep.busy, &context)
+            }
+            if queues[lane].commands.count == 0 {
+                queues.close(lane)
+            } else {
+                park(lane, in: .retry, &context)
+            }
         }
+        queues.endState(of: result.queue)
+        store.unpin(result.handle)
     }
 
     // MARK: Without the driver

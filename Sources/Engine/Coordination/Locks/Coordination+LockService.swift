@@ -10,6 +10,7 @@ extension Coordination {
     static let leaseMsMax: UInt32 = 2000
     /// Locks per command that this shard may have in flight: several peers may each be as busy.
     private static let locksPerCommandMax = 4
+    private static let lastRequestsNs: UInt64 = 100_000_000
 
     mutating func serveLock(
         _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check,
@@ -22,9 +23,18 @@ extension Coordination {
         guard keyLocks.count < Self.locksPerCommandMax * limits.count else {
             return context.refuse(id, .overloaded, link)
         }
-        let lock = KeyLocks.Lock(
+        // The last requests of a node that has failed can arrive after its locks were dropped.
+        if !context.routing.canReach(check.node), let lostNs = driversLostNs[check.node],
+            context.now.monotonicNs < lostNs + Self.lastRequestsNs
+        {
+            return context.refuse(id, .locked, link)
+        }
+        var lock = KeyLocks.Lock(
             owner: KeyLocks.Owner(round: id, link: link), mode: mode,
             expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now), check: check)
+        // The arbiter may have failed after the request was sent.
+        lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
+        guard keyLocks.admits(lock, on: key) else { return context.refuse(id, .locked, link) }
         guard keyLocks.add(lock, on: key) else { return }
         if mode.claim != nil { notices.post(.claimArrived(key), &context) }
         grantLocks(on: key, &store, &context)
@@ -45,9 +55,7 @@ extension Coordination {
         guard let lock = keyLocks.remove(owner, from: key) else { return }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
         if let claim = lock.claim { noteReleased(claim, on: key, &context) }
-        if lock.isExclusive || keyLocks.claimCount > 0 || lock.claim != nil {
-            grantLocks(on: key, &store, &context)
-        }
+        if lock.isExclusive { grantLocks(on: key, &store, &context) }
     }
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
@@ -92,7 +100,7 @@ extension Coordination {
     ) {
         stalledPeers.remove(node)
         dropBranches(ofDriver: node, &store, &context)
-        strengthenClaims(ofArbiter: node, &context)
+        keyLocks.forget(arbiter: node)
         for (key, lock) in keyLocks.all
         where lock.check?.node == node || lock.claim?.id.driver == node {
             if lock.claim != nil, lock.isGranted {

@@ -10,7 +10,7 @@ internal import MartletReplication
 struct HeldLocks: Sendable {
     let round: UInt64
     let replicas: ReplicaSet
-    var places: PlaceSet
+    let places: PlaceSet
 }
 
 /// The coordinator's side of `ordered` mode.
@@ -114,7 +114,8 @@ extension Coordination {
         quorum.hold()
         var locks = RoundLocks(at: places, of: replicas)
         locks.untilNs = context.now.monotonicNs + Self.lockWaitNs(timeoutMs: timeoutMs)
-        locks.mode = LockMode(.shared, claim: request.claim)
+        locks.mode = LockMode(
+            isExclusive: false, locks.arbiterNodes(of: replicas), claim: request.claim)
         locks.followsTransaction =
             keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
         return locks
@@ -145,7 +146,8 @@ extension Coordination {
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<replicas.holders where places.contains(place) {
             let mode = LockMode(
-                round.locks.strength(at: place, of: replicas), claim: round.locks.mode.claim)
+                isExclusive: round.locks.arbiters.contains(place), round.locks.mode.arbiters,
+                claim: round.locks.mode.claim)
             guard place == replicas.own else {
                 let message = PeerMessage.lock(
                     id: id, key: PeerKey(round.key), mode: mode,
@@ -158,6 +160,10 @@ extension Coordination {
             let lock = KeyLocks.Lock(
                 owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
                 expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
+            guard keyLocks.admits(lock, on: round.key) else {
+                notices.post(.ownLockRefused(round: id), &context)
+                continue
+            }
             let isNew = keyLocks.add(lock, on: round.key)
             invariant(isNew, "a round has locked its key twice")
             if mode.claim != nil { notices.post(.claimArrived(round.key), &context) }

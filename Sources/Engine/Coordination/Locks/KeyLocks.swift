@@ -10,9 +10,9 @@ internal import MartletRecords
 /// they only avoid conflicts: writes that race without them are merged.
 ///
 /// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
-/// its owner fails: the transaction may have committed, and is recovered first. Between a
-/// transaction's lock and another, an exclusive one also excludes a shared one. They meet only if
-/// the arbiter has failed or returned between the two requests.
+/// its owner fails: the transaction may have committed, and is recovered first. It shares its
+/// key only with locks that have a common arbiter, which orders them. Others are refused, since
+/// waiting for them could deadlock. They meet if an arbiter has failed or returned.
 struct KeyLocks: Sendable {
     /// A lock belongs to a read round.
     struct Owner: Equatable, Sendable {
@@ -30,7 +30,9 @@ struct KeyLocks: Sendable {
 
     struct Lock: Sendable {
         let owner: Owner
-        var strength: LockMode.Strength
+        let isExclusive: Bool
+        /// Without those that may have lost the lock.
+        var arbiters: Arbiters
         var expiresNs: UInt64
         var claim: TransactionClaim?
         /// Whether its transaction is being recovered.
@@ -42,18 +44,21 @@ struct KeyLocks: Sendable {
 
         init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
             self.owner = owner
-            (strength, claim) = (mode.strength, mode.claim)
+            (isExclusive, arbiters, claim) = (mode.isExclusive, mode.arbiters, mode.claim)
             self.expiresNs = expiresNs
             self.check = check
         }
 
-        var isExclusive: Bool { strength != .shared }
-
-        /// Whether it waits for a granted lock of another round that has a different arbiter. A
-        /// second arbiter's lock does not: that round may be waiting at the first.
-        fileprivate func yields(to other: Lock) -> Bool {
-            guard other.isGranted, claim != nil || other.claim != nil else { return false }
-            return strength == .exclusive || other.isExclusive
+        fileprivate func conflicts(with other: Lock) -> Bool {
+            guard owner != other.owner, claim != nil || other.claim != nil else { return false }
+            // Its coordinator checks this too, but knows only the locks since its own start.
+            if isExclusive, claim?.mayWait == false, other.claim != nil,
+                other.claim?.id != claim?.id
+            {
+                return true
+            }
+            if injected(.ignoresOtherArbiters) { return false }
+            return !arbiters.intersects(other.arbiters)
         }
     }
 
@@ -74,6 +79,23 @@ struct KeyLocks: Sendable {
     @inline(never)
     func claimsEndNs(on key: ObjectKey, except id: TransactionID? = nil) -> UInt64? {
         locks[key]?.lazy.filter { $0.claim != nil && $0.claim?.id != id }.map(\.expiresNs).max()
+    }
+
+    @inline(__always)
+    func admits(_ lock: Lock, on key: ObjectKey) -> Bool {
+        guard claimCount > 0 || lock.claim != nil else { return true }
+        return locks[key]?.contains(where: lock.conflicts(with:)) != true
+    }
+
+    /// The node has become unreachable, and may return without its locks.
+    mutating func forget(arbiter node: NodeNumber) {
+        locks = locks.mapValues { all in
+            all.map { lock in
+                var lock = lock
+                lock.arbiters.removeAll { $0 == node }
+                return lock
+            }
+        }
     }
 
     /// Returns false for a duplicate.
@@ -110,7 +132,7 @@ struct KeyLocks: Sendable {
 
     /// Grants the key's locks that need not wait any longer, and returns them.
     mutating func grant(on key: ObjectKey) -> InlineFirst<Lock> {
-        locks[key]?.grant(besideClaims: claimCount > 0) ?? InlineFirst()
+        locks[key]?.grant() ?? InlineFirst()
     }
 
     /// The locks that have expired. Scans the table only if one may have.
@@ -135,15 +157,12 @@ extension [KeyLocks.Lock] {
         return true
     }
 
-    fileprivate mutating func grant(besideClaims: Bool) -> InlineFirst<KeyLocks.Lock> {
+    fileprivate mutating func grant() -> InlineFirst<KeyLocks.Lock> {
         var (granted, isTaken) = (InlineFirst<KeyLocks.Lock>(), false)
         for index in indices {
             if injected(.sharesExclusiveLocks) { isTaken = false }
             let mustWait = self[index].isExclusive && exchange(&isTaken, with: true)
             guard !mustWait, !self[index].isGranted else { continue }
-            var mayYield = besideClaims
-            if injected(.ignoresOtherArbiters) { mayYield = false }
-            if mayYield, contains(where: self[index].yields(to:)) { continue }
             self[index].isGranted = true
             granted.append(self[index])
         }

@@ -22,8 +22,8 @@ struct RoundLocks: Sendable {
     private(set) var deferred = PlaceSet()
     /// When the round stops waiting.
     var untilNs: UInt64 = 0
-    /// Has the claim, if the round is a transaction's.
-    var mode = LockMode.plain(.shared)
+    /// Of a shared lock. It has the claim, if the round is a transaction's.
+    var mode = LockMode.plain(isExclusive: false, Arbiters())
     /// Whether another transaction has had the key during the round. Its commands must then see
     /// the key as it is at the end.
     var followsTransaction = false
@@ -47,12 +47,10 @@ struct RoundLocks: Sendable {
         deferred.insert(replicas.nodes[other] < replicas.nodes[current] ? current : other)
     }
 
-    func strength(at place: Int, of replicas: ReplicaSet) -> LockMode.Strength {
-        guard arbiters.contains(place) else { return .shared }
-        let isSecond = (0..<replicas.holders).contains {
-            arbiters.contains($0) && replicas.nodes[$0] < replicas.nodes[place]
-        }
-        return isSecond ? .secondExclusive : .exclusive
+    func arbiterNodes(of replicas: ReplicaSet) -> Arbiters {
+        var nodes = (0..<replicas.holders).lazy.filter(arbiters.contains).makeIterator()
+        return Arbiters(
+            nodes.next().map { replicas.nodes[$0] }, nodes.next().map { replicas.nodes[$0] })
     }
 
     /// The place has granted or refused its lock. Returns the places to ask now.

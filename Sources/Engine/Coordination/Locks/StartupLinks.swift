@@ -4,8 +4,8 @@ internal import MartletRecords
 /// The peers that this shard has connected to since its start.
 ///
 /// A shard serves once it has reached a majority. A peer that it has not reached by then is usually
-/// up, and may be the arbiter of a lock. Locking without it would give the key a second holder, so
-/// such a command waits briefly for the connection.
+/// up, and may be the arbiter of a lock. Without it a command could race with another, or a
+/// transaction find too few primaries. So they wait briefly for the connection.
 struct StartupLinks: Sendable {
     private static let waitNs: UInt64 = 500_000_000
 

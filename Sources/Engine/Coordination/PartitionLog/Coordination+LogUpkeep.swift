@@ -13,7 +13,7 @@ extension Coordination {
     /// A replica that needs a leader waits this long for one, and a step more for each earlier one.
     private static let silenceNs = 3 * LogLeader.heartbeatNs
     private static let silenceStepNs: UInt64 = 100_000_000
-    /// How often commands without a leader try again.
+    /// How often unverified partitions are looked for, and what a leader has applied is marked.
     private static let retryPauseNs: UInt64 = 20_000_000
     /// Elections that no command waits for, started in one tick.
     private static let campaignsMax = 16
@@ -23,7 +23,6 @@ extension Coordination {
         let nowNs = context.now.monotonicNs
         if nowNs >= logs.retryNs {
             logs.retryNs = nowNs + Self.retryPauseNs
-            wakeRetries(&context)
             for partition in context.routing.unverified.awaitingLogs
             where context.isOfThisShard(partition) {
                 logs.prepare(context.routing.partitioning)
