@@ -57,7 +57,7 @@ extension DataPlane {
         coordination.interrupt(change, &store, &context)
         cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
         cancel(store.loads.cancel(at: change.concerns), isFlush: change.isFlush)
-        cancel(store.cellWaiters.cancel(at: change.concerns), isFlush: false)
+        cancel(store.cancelCellWaiters(at: change.concerns), isFlush: false)
     }
 
     private mutating func cancel(_ waiters: [LoadWaiter], isFlush: Bool) {

@@ -18,18 +18,12 @@ struct CellWaiters: Sendable {
     /// For a waiter that has to wait for the pacer too.
     fileprivate static let keptNs: UInt64 = 2_000_000_000
 
-    /// Oldest first.
-    fileprivate var waiting: [(source: CellSource, waiters: [LoadWaiter], bytes: Int)] = []
+    /// Oldest first. Each pins its entry, which would otherwise be evicted if it is very large.
+    fileprivate var waiting:
+        [(source: CellSource, handle: CacheHandle, waiters: [LoadWaiter], bytes: Int)] = []
     fileprivate var fetched: [(source: CellSource, delta: Delta, untilNs: UInt64)] = []
     /// The fetches to start.
     var wanted = Outbox<CellSource>()
-
-    /// Takes the waiters at such positions. The caller cancels their fetches.
-    mutating func cancel(at isConcerned: (Position) -> Bool) -> [LoadWaiter] {
-        fetched.removeAll { isConcerned($0.source.key.position) }
-        defer { waiting.removeAll { isConcerned($0.source.key.position) } }
-        return waiting.filter { isConcerned($0.source.key.position) }.flatMap(\.waiters)
-    }
 
     func isAwaited(_ source: CellSource) -> Bool { waiting.contains { $0.source == source } }
 
@@ -94,7 +88,8 @@ extension ReplicaStore {
         let source = CellSource(key: withEntry(handle) { $0.key }, node: node)
         guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
             guard cellWaiters.waiting.count < CellWaiters.sourcesMax else { return false }
-            cellWaiters.waiting.append((source, [waiter], waiter.bytes))
+            pin(handle)
+            cellWaiters.waiting.append((source, handle, [waiter], waiter.bytes))
             cellWaiters.wanted.post(source, &context)
             return true
         }
@@ -106,6 +101,15 @@ extension ReplicaStore {
         return true
     }
 
+    /// Takes the waiters at such positions. The caller cancels their fetches.
+    mutating func cancelCellWaiters(at isConcerned: (Position) -> Bool) -> [LoadWaiter] {
+        cellWaiters.fetched.removeAll { isConcerned($0.source.key.position) }
+        let cancelled = cellWaiters.waiting.filter { isConcerned($0.source.key.position) }
+        cellWaiters.waiting.removeAll { isConcerned($0.source.key.position) }
+        for entry in cancelled { unpin(entry.handle) }
+        return cancelled.flatMap(\.waiters)
+    }
+
     /// Ends a fetch. The waiters merge the result themselves, each by its own rules.
     ///
     /// - Parameter delta: nil if the fetch has failed.
@@ -115,14 +119,15 @@ extension ReplicaStore {
         guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
             fatalError("nothing waits for the fetched cells")
         }
-        let waiters = cellWaiters.waiting.remove(at: index).waiters
+        let (_, handle, waiters, _) = cellWaiters.waiting.remove(at: index)
         var outcome = LoadResult.Outcome.failed(.refused)
-        if let delta, let handle = peek(source.key) {
+        if let delta {
             cellWaiters.fetched.removeAll { $0.source == source }
             cellWaiters.fetched.append(
                 (source, delta, context.now.monotonicNs + CellWaiters.keptNs))
-            pin(handle)
             outcome = .loaded(handle)
+        } else {
+            unpin(handle)
         }
         reports.post(LoadResult(key: source.key, outcome: outcome, waiters: waiters), &context)
     }
