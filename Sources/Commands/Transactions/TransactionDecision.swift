@@ -131,3 +131,8 @@ enum TransactionDecision {
         return writes
     }
 }
+
+extension Operation {
+    /// Whether it proposes a transaction's commit or abort.
+    public var isDecision: Bool { name == TransactionDecision.spec.name }
+}

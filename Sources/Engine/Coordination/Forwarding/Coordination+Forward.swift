@@ -188,6 +188,8 @@ extension Coordination {
         if command.request.operation.transactionStep?.mayBeRepeated == true {
             forward.isLost = false
         }
+        // A transaction's keys stay locked meanwhile, and a late decision cannot undo another.
+        if command.request.operation.isDecision { forward.endsNs = nowNs }
         if injected(.forwardsTwice) { forward.isLost = false }
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
