@@ -109,6 +109,8 @@ extension ClusterScenarios.LinearizableScenarios {
         try cluster[1].start()
         try wait(for: "a leader") { try connection.call("SCARD", "set") == .integer(200) }
         #expect(try connection.call("EXISTS", "other") == .integer(0))
+        let block = [["MULTI"], ["SET", "k", "a"], ["DGET", "k"], ["EXEC"]]
+        #expect(try connection.pipeline(block).last?.isError("EXECABORT") == true)
         let swaps = [["SET", "k", "a"]] + ["b", "c"].map { ["SET", "k", $0, "IFEQ", "a"] }
         #expect(try connection.pipeline(swaps + [["GET", "k"]]) == [.ok, .ok, .null, .bulk("b")])
     }

@@ -46,7 +46,7 @@ enum CoordinationError {
         "the key has waited too long for a leader, a lock or a change of its mode")
     static let blockNotAtomic = Reply.error(
         "ERR this MULTI block cannot run on linearizable keys: it is too large, or has a command "
-            + "that uses causal contexts or no key")
+            + "that uses causal contexts")
     static let counterForged = Reply.error(
         "ERR the key has a forged causal context: delete it in another mode, and await its purge"
     )

@@ -65,7 +65,7 @@ private enum ExplainText {
         guard let entries = log["entries"]?.integer else { return "" }
         let facts = [
             log["leader"]?.integer.map { "last led by node \($0)" },
-            log["preferred_leader"]?.integer.map { "node \($0) gets the next command" },
+            log["preferred_leader"]?.integer.map { "node \($0) is the first reachable primary" },
             "length \(entries)", log["lag"]?.integer.map { "follower lag \($0)" },
         ]
         return "Log: " + facts.compactMap(\.self).joined(separator: ", ") + "\n"

@@ -109,8 +109,20 @@ private enum KeyspaceText {
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
                 + " follow each node's settings\n"
-                + plan(report)
+                + nesting(of: prefix, in: report) + plan(report)
         }
+    }
+
+    /// Warns if the keyspace takes keys out of a linearizable one.
+    private static func nesting(of prefix: String, in report: JSON) -> String {
+        let enclosing = (report["keyspaces"]?.elements ?? [])
+            .filter { prefix.utf8.starts(with: ($0["prefix"]?.string ?? "").utf8) }
+        guard enclosing.count > 1, enclosing.last?["mode"]?.string == nil,
+            case let outer = enclosing[enclosing.count - 2], outer["mode"]?.string == "linearizable"
+        else { return "" }
+        let name = Table.printable(outer["prefix"]?.string ?? "")
+        return
+            "Note: it does not inherit the mode of '\(name)': add mode=linearizable to keep that.\n"
     }
 
     static func unset(

@@ -2,6 +2,7 @@ internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
@@ -163,6 +164,9 @@ struct TransactionCommands: CommandHandler {
         let (commands, denials) = permitted(queued.commands)
         let watches = watched.map { (TransactionKey($0.key, in: $1), $0.version) }
         let block = atomicBlock(commands, size: queued.size, watched: watches.map(\.0))
+        guard block != nil || !namesLinearizableKey(commands) else {
+            return answer(.error("EXECABORT " + Self.notAtomic))
+        }
         let script =
             block.map(TransactionScript.init) ?? TransactionScript(commands, watched: slots)
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
@@ -198,6 +202,18 @@ struct TransactionCommands: CommandHandler {
             block.hasScripts || session.areOrdered(block.keys + watched)
         else { return nil }
         return block
+    }
+
+    private static let notAtomic =
+        "a block on linearizable keys must be atomic, but this one is too large, or has DGET, DPUT, "
+        + "DDEL or DCALL"
+
+    private func namesLinearizableKey(_ commands: [QueuedTransaction.Command]) -> Bool {
+        let (topology, database) = (desk.host.topology, session.options.database)
+        return topology.linearizable.isUsed
+            && commands.lazy.flatMap { CommandTable.keys(in: $0.words) }.contains {
+                topology.mode(of: $0, in: database, otherwise: .ordered) == .linearizable
+            }
     }
 
     /// They are parsed again in one pass of the loop.
