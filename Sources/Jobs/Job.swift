@@ -1,3 +1,4 @@
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -67,7 +68,10 @@ final class Job {
         if !isReducing, schedule.isComplete || values.count > 1 { reduce() }
         guard end == nil, values.count < Self.valuesMax else { return }
         let nowNs = host.now.monotonicNs
-        for attempt in schedule.start(host.topology, nowNs: nowNs, canReach: isReachable) {
+        let samples = { [self] in host.rules.samples(beginningWith: spec.prefix) }
+        for attempt in schedule.start(
+            host.topology, nowNs: nowNs, samples: samples, canReach: isReachable)
+        {
             let request = PageRequest(spec, attempt.positions)
             let done = { [self] (reply: Reply?) in
                 note(reply, attempt)

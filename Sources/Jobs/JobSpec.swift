@@ -81,8 +81,10 @@ public struct JobSpec: Sendable {
         default: throw CommandFailure("ERR this subcommand starts no job")
         }
         while let option = rest.popFirst() { try take(option, &rest) }
-        guard measure != .value || user.mayRun("get") else {
-            throw CommandFailure("NOPERM this user may not read values: OF VALUE needs '+get'")
+        let command =
+            measure == .value ? "get" : action == nil ? nil : kind == .delete ? "del" : "expire"
+        if let command, !user.mayRun(command) {
+            throw CommandFailure("NOPERM this job needs the permission '+\(command)'")
         }
     }
 
@@ -148,7 +150,7 @@ public struct JobSpec: Sendable {
         _ name: String, _ range: ClosedRange<Int>, _ rest: inout ArraySlice<[UInt8]>
     ) throws(CommandFailure) -> Int {
         guard let number = Int64(decimal: try value(of: name, &rest)), range ~= Int(number) else {
-            let end = range.upperBound < secondsMax ? "to \(range.upperBound)" : "on"
+            let end = range.upperBound < .max ? "to \(range.upperBound)" : "on"
             throw CommandFailure("ERR \(name) must be an integer from \(range.lowerBound) \(end)")
         }
         return Int(number)
@@ -190,6 +192,9 @@ public struct JobSpec: Sendable {
     }
 
     var maps: Bool { if case .mapReduce = kind { true } else { false } }
+
+    /// What all selected keys begin with. Other keyspaces' replicas are not needed.
+    var prefix: [UInt8] { Array(match?.pattern.prefix { !"*?[\\".utf8.contains($0) } ?? []) }
 
     /// The filters on which all replicas agree.
     func selects(_ key: ObjectKey) -> Bool {

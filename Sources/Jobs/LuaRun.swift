@@ -65,8 +65,21 @@ final class LuaRun {
               if not key then break end
               add((map(key)))
             end
-            if format == 'json' then return total == nil and 'null' or cjson.encode(total) end
-            return total == nil and '' or cmsgpack.pack(total)
+            -- cmsgpack drops deep tables, and cjson takes any numeric keys for an array's.
+            local function portable(value, depth)
+              if type(value) ~= 'table' then return value end
+              if depth > 12 then error('a value has more than 12 levels of tables', 0) end
+              local copy, count, isList = {}, 0, true
+              for _ in pairs(value) do count = count + 1 end
+              for i = 1, count do isList = isList and value[i] ~= nil end
+              for name, item in pairs(value) do
+                if format == 'json' and not isList then name = tostring(name) end
+                copy[name] = portable(item, depth + 1)
+              end
+              return copy
+            end
+            if total == nil then return format == 'json' and 'null' or '' end
+            return (format == 'json' and cjson.encode or cmsgpack.pack)(portable(total, 1))
             """
         return Array("local map, reduce = (".utf8) + map + Array("\n), (".utf8) + reduce
             + Array(driver.utf8)
@@ -138,7 +151,7 @@ final class LuaRun {
             let command = CommandUse(in: arguments)?.spec, command.flags.contains(.readonly)
         else {
             return .reply(
-                .error("ERR a map function may only read its own key, one command at a time"))
+                .error("ERR only single-key reads of the map function's key are allowed"))
         }
         guard spec.user.mayRun(command.name) else {
             return .reply(.error("NOPERM this user may not run the '\(command.name)' command"))

@@ -63,7 +63,8 @@ final class PageRun {
     /// Each replica asks the one after it first, which spreads the checks like the pages.
     private func chooseReplicas() {
         guard !spec.isFast else { return }
-        quorums = host.rules.quorumsOfScan(service.settings.consistency, holding)
+        quorums = host.rules.quorumsOfScan(
+            service.settings.consistency, holding, prefix: spec.prefix)
         let row = Array(holding.row)
         let own = row.firstIndex(of: host.number) ?? 0
         let others = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)

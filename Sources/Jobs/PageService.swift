@@ -31,8 +31,14 @@ final class PageService {
             inFlight[kind] -= 1
             done(reply)
         }
-        guard let check = request.check else { return PageRun(request, self, done: finish).begin() }
         let share = holding(of: request.positions).share(readAt: host.number)
+        guard let check = request.check else {
+            let samples = host.rules.samples(beginningWith: request.spec.prefix)
+            guard share.map({ samples.allSatisfy($0.contains) }) ?? true else {
+                return finish(Self.notHeld)
+            }
+            return PageRun(request, self, done: finish).begin()
+        }
         guard share?.id ?? 0 == check.share else { return finish(Self.notHeld) }
         // It may have more records than the first replica, such as tombstones.
         read(request, recordsMax: 2 * settings.pageRecordsMax, failed: finish) { [host] page in
@@ -55,7 +61,7 @@ final class PageService {
         done: @escaping (JobPage) -> Void
     ) {
         var scan = PageScan(positions: request.positions, recordsMax: recordsMax)
-        scan.share = request.check?.share ?? 0
+        scan.share = holding(of: request.positions).share(readAt: host.number)?.id ?? 0
         let isHeld = { [host, scan] in scan.isHeld(by: host.number, in: host.topology) }
         guard host.isEpochConfirmed, isHeld() else { return failed(Self.notHeld) }
         let empty = JobPage(

@@ -5,8 +5,8 @@ internal import MartletPlacement
 /// Decides which node runs which part of a job next.
 ///
 /// Each range is one partition of the ring as it was at the start. It is in the queue of every
-/// replica that has all its keys, and goes to the first with a free slot. So a busy or slow node
-/// takes fewer ranges.
+/// replica that has all the job's keys, and goes to the first with a free slot. So a busy or slow
+/// node takes fewer ranges.
 ///
 /// Invariant: a range has at most one attempt, and only that attempt's response advances it. So
 /// each position is counted once.
@@ -39,6 +39,7 @@ struct RangeSchedule: Sendable {
     /// Failed ranges, until `retry`.
     private var resting: [Int] = []
     private var epoch: UInt64?
+    private var samples: [[UInt8]] = []
     private var lastSerial = 0
 
     init(_ partitioning: Partitioning) {
@@ -59,10 +60,18 @@ struct RangeSchedule: Sendable {
     }
 
     /// Fills the free slots of the nodes that can be reached.
-    mutating func start(_ topology: Topology, nowNs: UInt64, canReach: (NodeNumber) -> Bool)
+    ///
+    /// - Parameter samples: a key of each keyspace that the job may read.
+    mutating func start(
+        _ topology: Topology, nowNs: UInt64, samples: () -> [[UInt8]],
+        canReach: (NodeNumber) -> Bool
+    )
         -> [Attempt]
     {
-        if epoch != topology.epoch { follow(topology) }
+        if epoch != topology.epoch {
+            self.samples = samples()
+            follow(topology)
+        }
         let count = attempts.count
         var busy = runners.map { _ in 0 }
         for attempt in attempts { if let index = index(of: attempt.node) { busy[index] += 1 } }
@@ -123,7 +132,8 @@ struct RangeSchedule: Sendable {
         guard let start = ranges[range]?.lowerBound else { fatalError("the range is done") }
         isWaiting[range] = true
         let holding = topology.holding(of: topology.partitioning.partition(of: start))
-        for node in holding.row where holding.share(readAt: node) == nil {
+        for node in holding.row
+        where holding.share(readAt: node).map({ samples.allSatisfy($0.contains) }) ?? true {
             if let index = index(of: node) { runners[index].queue.append(range) }
         }
     }

@@ -61,6 +61,10 @@ extension ClusterScenarios.JobScenarios {
             KeyQuery(type: "list"), map: "function(key) return redis.call('llen', key) end",
             reduce: Self.add)
         #expect(lengths == "5500")
+        let histogram = try await client.mapReduce(
+            KeyQuery(matching: "list:10"), map: "function() return {[1000] = {1, 2}} end",
+            reduce: Self.add)
+        #expect(histogram == "{\"1000\":[1,2]}")
         let volatile = KeyQuery(matching: "n:*", timeToLive: 800...900)
         #expect(try await client.deleteAll(volatile, isDryRun: true) == 966)
         #expect(try await client.deleteAll(volatile) == 966)
@@ -76,6 +80,8 @@ extension ClusterScenarios.JobScenarios {
     @Test func `a job outlives a node, can be cancelled, and names what it misses`() throws {
         let cluster = try Cluster.voting(4)
         try fill(cluster)
+        _ = try cluster[0].order("keyspace", "set", "cache:", "n=1")
+        _ = try cluster.waitForRest()
         let connection = try cluster[0].connect()
         func start(_ map: String) throws -> String {
             try #require(
@@ -98,7 +104,6 @@ extension ClusterScenarios.JobScenarios {
         #expect(try cluster[1].martletctl("keys", "jobs").output.contains(endless))
         #expect(try cluster[1].call("DKEYS", "CANCEL", endless)["state"] == .bulk("cancelled"))
 
-        cluster[2].kill()
         let run = try cluster[0].martletctl("keys", "count")
         #expect(!run.isSuccess && run.errors.contains(/missing slots \d+-\d+/))
     }

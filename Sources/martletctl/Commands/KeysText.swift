@@ -95,5 +95,12 @@ enum KeysText {
             + Figures.bytes(result["bytes"]?.number ?? 0)
     }
 
-    private static func number(_ value: JSON?) -> String { value?.text ?? "" }
+    private static func number(_ value: JSON?) -> String {
+        guard case .number(let fraction) = value else { return value?.text ?? "" }
+        // Hides the rounding errors of sums.
+        return JSON.number(
+            abs(fraction) < 1 || abs(fraction) > 1e12
+                ? fraction : (fraction * 1000).rounded() / 1000
+        ).text
+    }
 }

@@ -98,11 +98,20 @@ public struct ConsistencyRules: Sendable {
         [[]] + keyspaces.prefixes + tiers.counts.prefixes + (tiers.next?.prefixes ?? [])
     }
 
+    /// The same for the keys that begin with `prefix`.
+    public func samples(beginningWith prefix: [UInt8]) -> [[UInt8]] {
+        [prefix] + samples.filter { $0.count > prefix.count && $0.starts(with: prefix) }
+    }
+
     /// The replicas that must list a partition's keys for a scan: for each replica set, as many as
     /// a read of any of its keys needs. The smallest set comes first.
-    public func quorumsOfScan(_ wanted: ConsistencyOverride, _ holding: Holding) -> [ScanQuorum] {
+    ///
+    /// - Parameter prefix: what all keys of the scan begin with.
+    public func quorumsOfScan(
+        _ wanted: ConsistencyOverride, _ holding: Holding, prefix: [UInt8] = []
+    ) -> [ScanQuorum] {
         var needed = [Int](repeating: 0, count: holding.row.count + 1)
-        for key in samples {
+        for key in samples(beginningWith: prefix) {
             let count = holding.replicas(of: key).primaries.count
             let numbers = resolve(wanted, for: key).bounded(by: count)
             needed[count] = max(needed[count], numbers.r, numbers.pr)
