@@ -63,7 +63,9 @@ final class LogDrill {
             && random.oneIn(4)
         let unwanted: [Reshaping.Wish] =
             mayLose ? [.replicate] : kinds.contains(.restore) ? [.lose, .replicate] : [.lose]
-        let wishes = Reshaping.Wish.allCases.filter { !unwanted.contains($0) } + [.join, .leave]
+        var wishes = Reshaping.Wish.allCases.filter { !unwanted.contains($0) } + [.join, .leave]
+        // Restoring one of two voters loses Raft's majority, which takes an operator.
+        if kinds.contains(.restore), options.nodes < 5 { wishes.removeAll { $0 == .leave } }
         reshaping = random.oneIn(2) ? nil : Reshaping(scene, wishes: wishes, &random)
         open = Array(repeating: nil, count: Int.random(in: 3...6, using: &random))
         self.random = random

@@ -249,6 +249,7 @@ extension Coordination {
         let result = reads.end(
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
+        let isLogged = logs.reads.removeValue(forKey: id) != nil
         forEachServedLane(of: result.queue) { this, lane in
             var next = this.queues[lane].commands.first
             while let id = next, this.queues.isServed(id) {
@@ -257,6 +258,10 @@ extension Coordination {
                 this.rejectRead(this.dequeue(id), shortfall, result.replicas, &context)
             }
             this.queues.unassignRead(from: lane)
+            // On a linearizable key every command needs the read, and would repeat it at once.
+            if isLogged, this.queues[lane].commands.count > 0 {
+                this.queues.park(lane, .line(.retry))
+            }
         }
         releaseLocks(of: result, &store, &context)
         wake(result.queue, Turn(handle: result.handle), &store, &context)
