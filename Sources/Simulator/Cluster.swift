@@ -172,7 +172,8 @@ final class Cluster {
         let (commonMs, isSound) = process.clock.read(atNs: machine.monotonicNs)
         let wallMs = injected(.trustsOwnClock) ? machine.wallMs : commonMs
         if isSound { clockErrors.note(Int64(wallMs) - Int64(trueMs)) }
-        return Now(monotonicNs: machine.monotonicNs, wallMs: wallMs)
+        let skewedMs = UInt64(clamping: Int64(wallMs) + self[index].hiddenSkewMs)
+        return Now(monotonicNs: machine.monotonicNs, wallMs: skewedMs)
     }
 
     /// What a node takes for the members' common time less the true one, in ms; nil where it knows

@@ -20,6 +20,8 @@ final class Machine {
     var servedLevel = FeatureLevel.initial
     /// How far its wall clock is ahead.
     var skewMs: Int64 = 0
+    /// An error of what it takes for the common clock, which no node detects or corrects.
+    var hiddenSkewMs: Int64 = 0
     /// Whether its disk has ever been replaced by an earlier one.
     var wasRestored = false
     /// Where the common clock stood when its last process ended, while the machine runs on.

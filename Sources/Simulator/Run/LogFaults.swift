@@ -44,7 +44,9 @@ final class LogFaults {
                 cluster.network.rules[way] = .lose
                 later { $0.network.rules[way] = nil }
             }
-        case .skew: cluster[node].skewMs = Int64.random(in: -5000...5000, using: &random)
+        case .skew:
+            cluster[node].skewMs = Int64.random(in: -5000...5000, using: &random)
+            cluster[node].hiddenSkewMs = Int64.random(in: -5000...5000, using: &random)
         case .restore:
             if let victim = backups.restore(node, mayWipe: false) { later { $0.start(victim) } }
         }

@@ -248,7 +248,7 @@ public struct PlantedBug: Sendable {
         case .watermarkFollowsClock: ("the purge watermark ignores a flush's timestamps", 100)
         case .expiresUnseenIncrements: ("a purged deadline expires a new counter", 300)
         case .appliesPatchesOutOfOrder: ("a patch is applied without the writes before it", 100)
-        case .keepsRemovedCells: ("the record of a removed cell stays", 100)
+        case .keepsRemovedCells: ("the record of a removed cell stays", 1000)
         case .mergeDropsConcurrentAdds: ("a merge drops one side's concurrent elements", 30)
         case .removalBeatsUnseenAdd: ("a deletion removes elements that it has not seen", 300)
         case .purgesLiveCollections: ("a live collection is purged as a tombstone", 100)

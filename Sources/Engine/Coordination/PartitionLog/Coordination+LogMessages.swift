@@ -68,6 +68,11 @@ extension Coordination {
             .answer(link, .log(LogMessage(position: position, body)), after: hold))
     }
 
+    private static func holdOfAcknowledgement(_ context: inout ShardContext) -> Hold {
+        if injected(.acknowledgesUnsynced) { return .none }
+        return context.holdForSync()
+    }
+
     private mutating func notePeerCounter(_ counter: UInt64, _ context: inout ShardContext) {
         if injected(.restartsCounters) { return }
         logs.note(counter: counter, &context)
@@ -137,8 +142,7 @@ extension Coordination {
             (ack.stored, ack.applied) = (
                 logs.all[index].replica.last, logs.all[index].replica.applied
             )
-            hold = context.holdForSync()
-            if injected(.acknowledgesUnsynced) { hold = .none }
+            hold = Self.holdOfAcknowledgement(&context)
         }
         answer(.acknowledgement(ack), partition, link, after: hold, &context)
     }
