@@ -249,7 +249,8 @@ final class TransferDrill {
         janitors.tend(sweeps: nextCrashNs > 0)
         // Nothing hangs here, so only a deadlock makes a round go on without a lock.
         for node in cluster.members where disturbance != .moves && scene.findings.isEmpty {
-            if node.process?.shards.contains(where: { $0.plane.counters.lockTimeouts > 0 }) == true {
+            if node.process?.shards.contains(where: { $0.plane.counters.lockTimeouts > 0 }) == true
+            {
                 fail("a lock has timed out at \(node.name)")
             }
         }
