@@ -96,7 +96,9 @@ import Testing
                 && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
         }
         let known = """
-            dbsize dcall dglobal flushall flushdb function|delete function|flush function|load \
+            dbsize dcall dglobal dkeys|aggregate dkeys|cancel dkeys|delete dkeys|expire dkeys|hot \
+            dkeys|jobs dkeys|mapreduce dkeys|status \
+            flushall flushdb function|delete function|flush function|load \
             function|restore keys pubsub|channels \
             pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey scan
             """

@@ -23,6 +23,11 @@ import Testing
     @Test func `every command on data has a function`() async throws {
         // `fencingToken` needs real nodes: see `LinearizableScenarios`.
         var names = Set(CollectionCase.all.map(\.name) + ["fence"])
+        // So do the functions of `Martlet+Jobs.swift`: see `JobScenarios`.
+        let jobs = [
+            "aggregate", "mapreduce", "delete", "expire", "jobs", "status", "cancel", "hot",
+        ]
+        names.formUnion(jobs.map { "dkeys|" + $0 })
         for item in CommandCase.all { names.insert(try await item.spec().name) }
         for words in CommandCase.all.map({ $0.words.split(separator: " ") })
         where words[0] == "DGLOBAL" { names.insert(words[1].lowercased()) }
