@@ -26,7 +26,7 @@ extension Subcommand {
               keys expire PATTERN SECONDS [--dry-run]
               keys hot [--top COUNT]             the most read and the most written keys
               keys jobs [ID]                     list the running and recent jobs, or show one
-              keys cancel ID                     a job goes on if martletctl is interrupted
+              keys cancel ID                     a job continues if martletctl is interrupted
 
             Filters:
               --database NUMBER|all              0 by default
