@@ -26,6 +26,16 @@ public enum Family: UInt32, CaseIterable, Sendable {
         }
     }
 
+    /// What precedes the position in most of its keys; nil if they have none.
+    public var positionPrefix: String? {
+        switch self {
+        case .objects: ""
+        // The entries of partition logs.
+        case .meta: "log-e"
+        case .hints, .trees: nil
+        }
+    }
+
     /// `rawValue` as an index into arrays that hold one element per family.
     public var index: Int { Int(rawValue) }
 }

@@ -9,9 +9,7 @@ internal import MartletRecords
     /// One memtable of `.objects` is a tenth of the budget, so that with `memtablesMax` of them
     /// `memtableBytes` is a bound and not a wish: beyond, writes stall.
     ///
-    /// Small, because an insertion follows pointers through the whole skip list: 100-byte values in
-    /// batches of 16 cost 2.9 µs of CPU each in memtables of 64 MiB, and 1.7 µs in 8 MiB, which
-    /// mostly stay in the processor's cache.
+    /// Small, so that the one being written mostly stays in the processor's cache.
     static let memtablesMax = 10
     /// Memtables that are flushed together: values overwritten meanwhile never reach the disk, and
     /// level 0 gets few tables, which every read asks. With 256 MB of memory a new key of 500 bytes
@@ -125,6 +123,7 @@ internal import MartletRecords
         // thread, one after the other, cost the least CPU: pipelining adds a hand-over, and waiting
         // writers that yield and spin burn time that other loops could use, so they sleep.
         unsafe rocksdb_options_set_enable_pipelined_write(all, 0)
+        unsafe rocksdb_options_set_allow_concurrent_memtable_write(all, 0)
         unsafe rocksdb_options_set_enable_write_thread_adaptive_yield(all, 0)
         // A batch is in the page cache when `write` returns, so that kill -9 loses nothing. A
         // buffer of our own would save no call: there is one batch, hence one append, per pass.
@@ -162,8 +161,9 @@ internal import MartletRecords
         unsafe rocksdb_options_set_max_write_buffer_number(all, Int32(memtablesMax))
         unsafe rocksdb_options_set_min_write_buffer_number_to_merge(
             all, Int32(family == .objects ? memtablesPerFlush : 1))
-        // Insertion hints (`memtable_insert_with_hint_prefix_extractor`) would save 0.3 µs more,
-        // but fail an assertion of the skip list in this version: they stay off.
+        if let prefix = family.positionPrefix {
+            unsafe martlet_options_use_bucket_memtable(UnsafeMutableRawPointer(all), prefix)
+        }
         // A filter of 2 % of each memtable costs a put 0.1 µs and saves reads 2.7 of 3 µs when the
         // key is not in it. A write reads its key first, and several memtables are asked.
         unsafe rocksdb_options_set_memtable_prefix_bloom_size_ratio(all, 0.02)
