@@ -9,6 +9,10 @@ extension RocksDBHandles {
             key, from: family, mayBlock ? readFromAll : readFromMemory, mayBlock: mayBlock)
     }
 
+    func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
+        unsafe try read(key, from: family, readWithoutCaching, mayBlock: true)
+    }
+
     @inline(__always)
     private func read(
         _ key: [UInt8], from family: Family, _ options: OpaquePointer, mayBlock: Bool
@@ -38,10 +42,7 @@ extension RocksDBHandles {
 
     /// Whether `value` is the key's current value. Leaves the block cache alone.
     func holds(_ value: [UInt8], at key: [UInt8], in family: Family) throws(StorageError) -> Bool {
-        let options: OpaquePointer = unsafe rocksdb_readoptions_create()
-        defer { unsafe rocksdb_readoptions_destroy(options) }
-        unsafe rocksdb_readoptions_set_fill_cache(options, 0)
-        return unsafe try read(key, from: family, options, mayBlock: true) == .found(value)
+        try readOnce(key, from: family) == .found(value)
     }
 
     func write(

@@ -16,6 +16,7 @@ internal import MartletRecords
     let cache: OpaquePointer
     let readFromAll: OpaquePointer
     let readFromMemory: OpaquePointer
+    let readWithoutCaching: OpaquePointer
     let writeStalling: OpaquePointer
     let writeAtOnce: OpaquePointer
     private let events: OpaquePointer
@@ -37,6 +38,8 @@ internal import MartletRecords
         unsafe readFromMemory = rocksdb_readoptions_create()
         // kBlockCacheTier: memtables and cached blocks; anything else is "Incomplete".
         unsafe rocksdb_readoptions_set_read_tier(readFromMemory, 1)
+        unsafe readWithoutCaching = rocksdb_readoptions_create()
+        unsafe rocksdb_readoptions_set_fill_cache(readWithoutCaching, 0)
         // Neither kind syncs, and the WAL is always on.
         unsafe writeStalling = rocksdb_writeoptions_create()
         unsafe writeAtOnce = rocksdb_writeoptions_create()
@@ -49,6 +52,7 @@ internal import MartletRecords
         unsafe martlet_events_destroy(events)
         unsafe rocksdb_readoptions_destroy(readFromAll)
         unsafe rocksdb_readoptions_destroy(readFromMemory)
+        unsafe rocksdb_readoptions_destroy(readWithoutCaching)
         unsafe rocksdb_writeoptions_destroy(writeStalling)
         unsafe rocksdb_writeoptions_destroy(writeAtOnce)
         unsafe rocksdb_cache_destroy(cache)

@@ -69,11 +69,13 @@ extension RocksDBStorage {
         defer { unsafe rocksdb_sstfilewriter_destroy(writer) }
         var status: StatusPointer = nil
         unsafe rocksdb_sstfilewriter_open(writer, path, &status)
+        var cpu = CPUYield()
         for chunk in chunks {
             unsafe chunk.bytes.withUnsafeBytes { bytes in
                 guard let start = unsafe bytes.assumingMemoryBound(to: CChar.self).baseAddress
                 else { return }
                 for place in chunk.places where unsafe status == nil {
+                    cpu.step()
                     unsafe rocksdb_sstfilewriter_put(
                         writer, start + place.key.lowerBound, place.key.count,
                         start + place.value.lowerBound, place.value.count, &status)

@@ -13,7 +13,9 @@ extension RocksDBStorage {
         var bytes = 0
         var goesOn = true
         let skipsCells = family == .objects && limits.cells != .visited
+        var cpu = CPUYield()
         while iterator.isValid {
+            cpu.step()
             if skipsCells, let head = iterator.withEntry({ key, _ in RecordKey.head(ofCell: key) })
             {
                 iterator.seek(RecordKey.allCells(ofHead: head).to)

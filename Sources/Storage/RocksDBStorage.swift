@@ -204,6 +204,16 @@ public final class RocksDBStorage: StorageEngine {
         }
     }
 
+    public func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
+        checkOpen()
+        do throws(StorageError) {
+            return try handles.readOnce(key, from: family)
+        } catch {
+            suspectTable(of: error.reason)
+            throw error
+        }
+    }
+
     public func write(
         _ batch: borrowing WriteBatch, mayStall: Bool
     ) throws(StorageError) -> WriteResult {

@@ -19,6 +19,9 @@ public protocol StorageEngine: AnyObject, Sendable {
         _ key: [UInt8], from family: Family, mayBlock: Bool
     ) throws(StorageError) -> ReadResult
 
+    /// A blocking `read` that adds nothing to the block cache.
+    func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult
+
     /// Applies `batch`, whole or not at all. It survives the end of the process when this returns,
     /// and a power failure after the next `sync`.
     ///

@@ -107,6 +107,10 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
+    public func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
+        try withState { $0.current[family.index][key].map(ReadResult.found) ?? .absent }
+    }
+
     public func write(
         _ batch: borrowing WriteBatch, mayStall: Bool
     ) throws(StorageError) -> WriteResult {

@@ -15,6 +15,8 @@ struct LoadTurns {
     struct Load {
         let keys: InlineFirst<[UInt8]>
         let token: ReadToken
+        /// See `MemoryOdds`.
+        var fillsCache = true
         /// Of a record that was read, and dropped for lack of room; 0 where that is not known.
         var bytes = 0
     }

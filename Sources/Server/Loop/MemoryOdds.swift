@@ -2,7 +2,10 @@
 ///
 /// To look costs the loop as much as the read costs a worker, and where the data is many times
 /// larger than the memory it is mostly in vain. Then a worker is asked at once, and a look now and
-/// then tells when that has changed. Confined to its loop.
+/// then tells when that has changed. Only the reads that were looked for fill the block cache, since
+/// most blocks would be evicted unused; they keep indexes, filters and hot blocks in it.
+///
+/// Confined to its loop.
 struct MemoryOdds {
     /// Of 65,536: the moving average over some 64 looks.
     private var found = 65_536

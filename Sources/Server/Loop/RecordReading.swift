@@ -10,12 +10,17 @@ internal import MartletStorage
 enum RecordReading {
     /// The values of `keys`; nil when only the disk knows and the read may not block.
     static func read(
-        _ keys: InlineFirst<[UInt8]>, from family: Family, mayBlock: Bool, _ services: NodeServices
+        _ keys: InlineFirst<[UInt8]>, from family: Family, mayBlock: Bool, fillsCache: Bool = true,
+        _ services: NodeServices
     ) -> ReadOutcome? {
         var values = InlineFirst<[UInt8]?>()
         do throws(StorageError) {
             for key in keys {
-                switch try services.storage.read(key, from: family, mayBlock: mayBlock) {
+                let result =
+                    try fillsCache
+                    ? services.storage.read(key, from: family, mayBlock: mayBlock)
+                    : services.storage.readOnce(key, from: family)
+                switch result {
                 case .found(let value): values.append(value)
                 case .absent: values.append(nil)
                 case .notInMemory: return nil
@@ -48,7 +53,9 @@ enum RecordReading {
                 continue
             }
             let found =
-                read(load.keys, from: load.token.family, mayBlock: true, services) ?? .unreadable
+                read(
+                    load.keys, from: load.token.family, mayBlock: true, fillsCache: load.fillsCache,
+                    services) ?? .unreadable
             bytes += found.size
             if load.bytes == 0 {
                 load.bytes = found.size < LoadRoom.recordSizeMin ? 0 : found.size

@@ -8,12 +8,14 @@ extension Shard {
     func read(
         _ keys: InlineFirst<[UInt8]>, _ token: ReadToken, for source: RequestSource?
     ) {
-        if memoryOdds.isWorthIt() {
+        let isCacheUseful = memoryOdds.isWorthIt()
+        if isCacheUseful {
             let found = RecordReading.read(keys, from: token.family, mayBlock: false, services)
             memoryOdds.note(isFound: found != nil)
             if let found { return apply(.read(token, found)) }
         }
-        loads.append(LoadTurns.Load(keys: keys, token: token), for: source)
+        loads.append(
+            LoadTurns.Load(keys: keys, token: token, fillsCache: isCacheUseful), for: source)
         // The rest follows at the end of the pass, which may bring more.
         if loads.isPlenty { submitLoads() }
     }
