@@ -54,7 +54,7 @@ extension Coordination {
         (ack.ballot, ack.stored) = (ballot, logs.all[partition.index].replica.last)
         ack.applied = logs.all[partition.index].replica.applied
         logs.marks.append(.init(batch: context.holdForSync().batch, partition: partition, ack: ack))
-        logs.all[partition.index].marked = (ack.applied, context.now.monotonicNs)
+        logs.all[partition.index].marked = ack.applied
     }
 
     /// Does all that the leader's acknowledgements allow.

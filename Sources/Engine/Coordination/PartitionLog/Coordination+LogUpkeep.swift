@@ -13,21 +13,27 @@ extension Coordination {
     /// A replica that needs a leader waits this long for one, and a step more for each earlier one.
     private static let silenceNs = 3 * LogLeader.heartbeatNs
     private static let silenceStepNs: UInt64 = 100_000_000
-    /// How often unverified partitions are looked for, and what a leader has applied is marked.
-    private static let retryPauseNs: UInt64 = 20_000_000
+    /// Logs are ticked less often than the shard, since all of them may be active.
+    private static let tickNs: UInt64 = 25_000_000
     /// Elections that no command waits for, started in one tick.
-    private static let campaignsMax = 16
+    private static let campaignsMax = 40
 
     @inline(never)
     mutating func tickLogs(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
-        if nowNs >= logs.retryNs {
-            logs.retryNs = nowNs + Self.retryPauseNs
-            for partition in context.routing.unverified.awaitingLogs
-            where context.isOfThisShard(partition) {
-                logs.prepare(context.routing.partitioning)
-                logs.activate(partition)
-            }
+        if nowNs >= logs.nextTickNs {
+            logs.nextTickNs = nowNs + Self.tickNs
+            tickActiveLogs(&store, &context)
+        }
+        if !logs.unsent.isEmpty || logs.marks.first != nil { noteLogsStored(&store, &context) }
+    }
+
+    private mutating func tickActiveLogs(_ store: inout ReplicaStore, _ context: inout ShardContext)
+    {
+        for partition in context.routing.unverified.awaitingLogs
+        where context.isOfThisShard(partition) {
+            logs.prepare(context.routing.partitioning)
+            logs.activate(partition)
         }
         var campaigns = Self.campaignsMax
         logs.bytes = 0
@@ -44,7 +50,6 @@ extension Coordination {
             logs.bytes += logs.all[index].replica.bytes
             if isBusy { logs.active.append(partition) } else { logs.all[index].isActive = false }
         }
-        if !logs.unsent.isEmpty || logs.marks.first != nil { noteLogsStored(&store, &context) }
     }
 
     private mutating func tickCandidate(
@@ -82,12 +87,7 @@ extension Coordination {
         if !late.isEmpty { logs.all[index].state?.replies.removeAll { $0.deadlineNs <= nowNs } }
         for held in late { abandon(held, &context) }
         tickLocks(partition, &context)
-        let marked = logs.all[index].marked
-        if marked.applied < logs.all[index].replica.applied,
-            nowNs >= marked.atNs + Self.retryPauseNs
-        {
-            mark(partition, &context)
-        }
+        if logs.all[index].marked < logs.all[index].replica.applied { mark(partition, &context) }
         var isBusy = logs.all[index].state.map { $0.resignNs < .max || !$0.locks.isEmpty } ?? false
         logs.all[index].update { if $0.tick($1, counter: counter, &context) { isBusy = true } }
         return isBusy

@@ -23,8 +23,8 @@ struct LogLeader: Sendable {
     }
 
     /// Without further writes, followers hear of a commit after this long.
-    private static let noticeNs: UInt64 = 20_000_000
-    /// The same for a message without a response, and for a log that is not empty.
+    private static let noticeNs: UInt64 = 50_000_000
+    /// The same for dropped entries, a message without a response, and a log that is not empty.
     static let heartbeatNs: UInt64 = 200_000_000
 
     let ballot: LogBallot
@@ -117,9 +117,10 @@ struct LogLeader: Sendable {
         send(replica, counter: counter, &context) { member, isAnswered in
             let known = member.known
             let isBehind =
-                known.applied < replica.applied || known.base < replica.base
-                || known.settledEpoch < replica.settledEpoch
-            guard isBehind || waits || replica.count > 0 else { return false }
+                known.applied < replica.applied || known.settledEpoch < replica.settledEpoch
+            guard isBehind || known.base < replica.base || waits || replica.count > 0 else {
+                return false
+            }
             isBusy = true
             if member.sent < replica.last || waits && member.sentRound < wanted { return true }
             return nowNs >= member.sentNs

@@ -19,8 +19,8 @@ struct PartitionLog: Sendable {
     var isActive = false
     var isUnsent = false
 
-    /// How far the leader had applied the log at its last `PartitionLogs.Mark`, and when.
-    var marked: (applied: UInt64, atNs: UInt64) = (0, 0)
+    /// How far the leader had applied the log at its last `PartitionLogs.Mark`.
+    var marked: UInt64 = 0
 
     /// Does nothing unless this node leads.
     @inline(__always)
@@ -70,7 +70,7 @@ struct PartitionLogs: Sendable {
     var lockCount = 0
     /// The size of the active logs at the last tick, plus what this node has appended since.
     var bytes = 0
-    var retryNs: UInt64 = 0
+    var nextTickNs: UInt64 = 0
     /// The highest write counter that this shard has issued or seen.
     private(set) var counter: UInt64 = 0
     private var storedCounter: UInt64 = 0
