@@ -10,10 +10,15 @@ struct PeerLatencies: Sendable {
 
     /// By node number.
     private var peers: [ReplicaPace] = []
+    /// The time of the last pass that asked each peer, and the peer's cost before that.
+    private var lastPasses: [(atNs: UInt64, cost: UInt64)] = []
 
     /// Must be called before `node` is asked, when a connection to it opens.
     mutating func add(_ node: NodeNumber) {
-        while peers.count <= Int(node.rawValue) { peers.append(ReplicaPace()) }
+        while peers.count <= Int(node.rawValue) {
+            peers.append(ReplicaPace())
+            lastPasses.append((.max, 0))
+        }
     }
 
     func slowNs(of node: NodeNumber) -> UInt64 { peers[Int(node.rawValue)].lateNs }
@@ -21,6 +26,9 @@ struct PeerLatencies: Sendable {
     /// Returns after how many ns the response counts as slow.
     mutating func noteRequest(to node: NodeNumber, nowNs: UInt64) -> UInt64 {
         let index = Int(node.rawValue)
+        if lastPasses[index].atNs != nowNs {
+            lastPasses[index] = (nowNs, peers[index].cost(nowNs: nowNs))
+        }
         peers[index].noteAsked(nowNs: nowNs)
         return peers[index].lateNs
     }
@@ -56,6 +64,9 @@ struct PeerLatencies: Sendable {
     /// The other reachable primaries, cheapest first and suspected ones last. Costs within a factor
     /// of two count as equal, so that a healthy cluster's load stays spread.
     ///
+    /// Among equal replicas, a read prefers one that this pass has asked already: one more message
+    /// in a frame costs much less than another frame.
+    ///
     /// - Parameter start: the first place if all costs are equal.
     /// - Parameter doesFade: old samples decay, since only a chosen peer yields new ones.
     func order(
@@ -63,12 +74,19 @@ struct PeerLatencies: Sendable {
     ) -> PlaceList {
         let (count, nowNs) = (replicas.primaries, context.now.monotonicNs)
         var costs = InlineArray<16, UInt64>(repeating: .max)
+        var start = start
         for place in 0..<count where place != replicas.own {
             let node = replicas.nodes[place]
             guard context.routing.canReach(node) else { continue }
             let index = Int(node.rawValue)
-            let cost =
-                doesFade ? peers[index].fadingCost(nowNs: nowNs) : peers[index].cost(nowNs: nowNs)
+            let cost: UInt64
+            if doesFade {
+                cost = peers[index].fadingCost(nowNs: nowNs)
+            } else if lastPasses[index].atNs == nowNs {
+                (cost, start) = (lastPasses[index].cost, place)
+            } else {
+                cost = peers[index].cost(nowNs: nowNs)
+            }
             costs[place] =
                 (context.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
         }
