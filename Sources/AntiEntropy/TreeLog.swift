@@ -78,13 +78,15 @@ public enum TreeLog {
     }
 
     public static func append(_ leaves: [Leaf], to value: inout [UInt8]) {
-        value.reserveCapacity(value.count + 8 + 16 * leaves.count)
-        value.append(leavesKind)
-        value.appendVarint(UInt64(leaves.count))
-        for leaf in leaves {
-            value.appendLittleEndian(leaf.name.partition.rawValue)
-            value.appendLittleEndian(leaf.name.leaf)
-            append(leaf.sum, to: &value)
+        let leafSizeMax = 4 + sumSizeMax
+        value.append(addingCapacity: 1 + UInt64.varintSizeMax + leafSizeMax * leaves.count) {
+            $0.append(leavesKind)
+            $0.appendVarint(UInt64(leaves.count))
+            for leaf in leaves {
+                $0.appendLittleEndian(leaf.name.partition.rawValue)
+                $0.appendLittleEndian(leaf.name.leaf)
+                append(leaf.sum, to: &$0)
+            }
         }
     }
 
@@ -96,10 +98,13 @@ public enum TreeLog {
         value.append(UInt8(tree.scale))
         value.append(tree.isKnown ? 1 : 0)
         value.appendVarint(tree.cutMs)
-        value.appendVarint(UInt64(tree.leaves.count { $0 != .zero }))
-        for (segment, sum) in tree.leaves.enumerated() where sum != .zero {
-            value.appendVarint(UInt64(segment))
-            append(sum, to: &value)
+        let count = tree.leaves.count { $0 != .zero }
+        value.appendVarint(UInt64(count))
+        value.append(addingCapacity: count * (UInt64.varintSizeMax + sumSizeMax)) {
+            for (segment, sum) in tree.leaves.enumerated() where sum != .zero {
+                $0.appendVarint(UInt64(segment))
+                append(sum, to: &$0)
+            }
         }
     }
 
@@ -111,7 +116,11 @@ public enum TreeLog {
         value.appendVarint(cutMs)
     }
 
-    private static func append(_ sum: KeySum, to value: inout [UInt8]) {
+    /// Eight bytes, and two varints of 32 bits.
+    private static let sumSizeMax = 8 + 2 * 5
+
+    @inline(__always)
+    private static func append(_ sum: KeySum, to value: inout OutputSpan<UInt8>) {
         value.appendLittleEndian(sum.marks)
         value.appendVarint(UInt64(sum.count))
         value.appendVarint(UInt64(sum.tombstones))

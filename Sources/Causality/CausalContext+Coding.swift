@@ -16,12 +16,15 @@ extension CausalContext {
     static let counterDecodedMax: UInt64 = 1 << 62
 
     public func encode(into bytes: inout [UInt8]) {
-        bytes.appendVarint(UInt64(entries.count))
-        for entry in entries {
-            bytes.appendLittleEndian(entry.actor.rawValue)
-            bytes.appendVarint(entry.counter)
+        let sizeMax = 2 * UInt64.varintSizeMax + entries.count * (8 + UInt64.varintSizeMax)
+        bytes.append(addingCapacity: sizeMax) { output in
+            output.appendVarint(UInt64(entries.count))
+            for index in entries.indices {
+                output.appendLittleEndian(entries[index].actor.rawValue)
+                output.appendVarint(entries[index].counter)
+            }
+            output.appendVarint(UInt64(exceptions.count))
         }
-        bytes.appendVarint(UInt64(exceptions.count))
         for dot in exceptions {
             bytes.appendLittleEndian(dot.actor.rawValue)
             bytes.appendVarint(dot.counter)

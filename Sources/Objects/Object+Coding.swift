@@ -70,7 +70,7 @@ extension Object {
     private func encoded(outlining generation: UInt64?) -> [UInt8] {
         var bytes: [UInt8] = []
         let size = collections == nil ? payloadSize : generation == nil ? 64 + memorySize : 96
-        bytes.reserveCapacity(40 + 32 * entries.count + 12 * context.actorCount + size)
+        bytes.reserveCapacity(40 + 32 * entries.count + 18 * context.actorCount + size)
         let version = formatVersion
         bytes.append(version)
         let type =
