@@ -40,6 +40,9 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     /// Whether the loop knows that its inbox has work; changed only with the inbox locked, so a
     /// batch costs one wake-up, and a pass without work costs one load.
     private let isSignalled = Atomic(false)
+    /// Whether the loop may sleep before it next reads `isSignalled`. Each side stores its flag and
+    /// then loads the other's, in sequentially consistent order, so no wake-up is lost.
+    private let maySleep = Atomic(false)
     private let isStopping = Atomic(false)
     /// The loop's thread, 0 before it runs and after it has ended.
     private let owner = Atomic<UInt>(0)
@@ -148,13 +151,14 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
             guard inbox.isOpen else { return false }
             inbox.work.append(work)
             guard !isSignalled.load(ordering: .relaxed) else { return false }
-            isSignalled.store(true, ordering: .releasing)
+            isSignalled.store(true, ordering: .sequentiallyConsistent)
             return true
         }
         guard isFirst else { return }
         // Not inside the lock: the loop, once awake, may take this thread's processor, and would
         // then wait for the lock.
-        if isCurrent { requestPass() } else { wake.signal() }
+        if isCurrent { return requestPass() }
+        if maySleep.load(ordering: .sequentiallyConsistent) { wake.signal() }
     }
 
     // MARK: On the loop
@@ -213,7 +217,10 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
         cachedNow = nil
         readBytesOfCrowd = Self.readBytesMax
         isInPoll = true
-        unsafe uv_run(uv, mode)
+        maySleep.store(mode == UV_RUN_ONCE, ordering: .sequentiallyConsistent)
+        let hasWork = isSignalled.load(ordering: .sequentiallyConsistent)
+        unsafe uv_run(uv, hasWork ? UV_RUN_NOWAIT : mode)
+        maySleep.store(false, ordering: .relaxed)
         isInPoll = false
     }
 

@@ -2,10 +2,9 @@ internal import Synchronization
 
 /// Messages from many threads to one loop: how shards talk.
 ///
-/// A message costs a lock and an append; the loop is woken once a batch, swaps the array for an
-/// empty one and handles the batch without the lock. Messages of one sender keep their order.
-/// What is sent without a bound answers something that was bounded where it entered; new work comes
-/// with a bound.
+/// Sending takes a lock, once for a message or for many. The loop is woken once per batch, swaps
+/// the array for an empty one and handles the batch without the lock. Messages of one sender keep
+/// their order. The mailbox has no bound: senders of new work check `count`.
 public final class Mailbox<Message: Sendable>: Drainable, Sendable {
     /// A burst's array is not kept for ever: beyond this, growing anew is cheap for what it brings.
     private let spareCountMax = 16_384
@@ -18,10 +17,13 @@ public final class Mailbox<Message: Sendable>: Drainable, Sendable {
 
     private let loop: EventLoop
     private let state = Mutex(State())
-    private let handler: @Sendable (_ batch: [Message]) -> Void
+    /// Changed only under the lock.
+    private let waiting = Atomic(0)
+    private let handler: @Sendable (_ batch: inout [Message]) -> Void
 
-    /// - Parameter handler: runs on the loop with every message since it last ran.
-    public init(loop: EventLoop, handler: @escaping @Sendable (_ batch: [Message]) -> Void) {
+    /// - Parameter handler: runs on the loop with every message since it last ran, and may move
+    ///   them out of the array.
+    public init(loop: EventLoop, handler: @escaping @Sendable (_ batch: inout [Message]) -> Void) {
         self.loop = loop
         self.handler = handler
     }
@@ -30,36 +32,41 @@ public final class Mailbox<Message: Sendable>: Drainable, Sendable {
     public func send(_ message: Message) {
         let isFirst = state.withLock { state in
             state.messages.append(message)
+            waiting.store(state.messages.count, ordering: .relaxed)
             return state.messages.count == 1
         }
         if isFirst { loop.submit(.drain(self)) }
     }
 
-    /// Leaves a message unless `countMax` wait already; returns how many wait then, or 0.
-    public func send(_ message: Message, unlessWaiting countMax: Int) -> Int {
-        let count = state.withLock { state in
-            guard state.messages.count < countMax else { return 0 }
-            state.messages.append(message)
-            return state.messages.count
+    /// Sends all of `messages`, and leaves that array empty.
+    public func send(all messages: inout [Message]) {
+        guard !messages.isEmpty else { return }
+        let areFirst = state.withLock { state in
+            defer { waiting.store(state.messages.count, ordering: .relaxed) }
+            if state.messages.isEmpty {
+                swap(&state.messages, &messages)
+                return true
+            }
+            state.messages.append(contentsOf: messages)
+            return false
         }
-        if count == 1 { loop.submit(.drain(self)) }
-        return count
+        if areFirst { loop.submit(.drain(self)) } else { messages.removeAll(keepingCapacity: true) }
     }
 
-    /// Messages that wait: for metrics.
-    public var count: Int { state.withLock { $0.messages.count } }
+    /// Messages that wait. Takes no lock.
+    public var count: Int { waiting.load(ordering: .relaxed) }
 
     func drain() {
-        var batch = state.withLock { state in
-            let batch = state.messages
-            state.messages = state.spare
-            state.spare = []
-            return batch
+        var batch: [Message] = []
+        state.withLock { state in
+            swap(&batch, &state.messages)
+            swap(&state.messages, &state.spare)
+            waiting.store(0, ordering: .relaxed)
         }
-        handler(batch)
+        handler(&batch)
         guard batch.count <= spareCountMax else { return }
         batch.removeAll(keepingCapacity: true)
-        state.withLock { [batch] state in state.spare = batch }
+        state.withLock { swap(&$0.spare, &batch) }
     }
 }
 

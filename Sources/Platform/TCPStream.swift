@@ -76,6 +76,14 @@ public final class TCPStream: LoopHandle {
         beginReading()
     }
 
+    /// Continues a stream of another loop.
+    public convenience init(
+        _ detached: DetachedStream, loop: EventLoop, handler: any StreamHandler
+    ) throws(PlatformError) {
+        try self.init(detached.socket, loop: loop, handler: handler)
+        if state == .open { tls = detached.takeTLS() }
+    }
+
     deinit { unsafe handle.deallocate() }
 
     /// The address of this side.

@@ -33,16 +33,37 @@ import Testing
         #expect(try done.wait() == Array(0..<100))
     }
 
-    @Test func `past a bound nothing is left, and the bound is of those that wait`() throws {
+    @Test func `groups and single messages keep their order, and are counted`() throws {
         let test = try TestLoop()
         let done = Promise<[Int]>()
         let mailbox = Mailbox<Int>(loop: test.loop) { batch in done.keep(batch) }
-        let waiting = test.loop.perform {
-            (0..<10).map { mailbox.send($0, unlessWaiting: 4) }
+        let counts = test.loop.perform {
+            var (first, second) = ([0, 1], [3, 4])
+            mailbox.send(all: &first)
+            mailbox.send(2)
+            mailbox.send(all: &second)
+            return [first.count, second.count, mailbox.count]
         }
-        #expect(waiting == [1, 2, 3, 4, 0, 0, 0, 0, 0, 0])
-        #expect(try done.wait() == Array(0..<4))
-        #expect(mailbox.send(10, unlessWaiting: 4) == 1)
+        #expect(counts == [0, 0, 5])
+        #expect(try done.wait() == Array(0..<5))
+        #expect(mailbox.count == 0)
+    }
+
+    /// Neither loop has a timer, so one lost wake-up would end the exchange.
+    @Test func `a loop is woken whether it sleeps or is about to`() throws {
+        let loops = [try TestLoop(), try TestLoop()]
+        let done = Promise<Void>()
+        let partners = [Own(), Own()]
+        for (index, test) in loops.enumerated() {
+            let mailbox = Mailbox<Int>(loop: test.loop) { batch in
+                if batch == [5_000] { done.keep() } else { partners[index].send(batch[0] + 1) }
+            }
+            partners[1 - index].set(mailbox)
+        }
+        partners[0].send(0)
+        try done.wait()
+        for partner in partners { partner.set(nil) }
+        withExtendedLifetime(loops) {}
     }
 
     @Test func `what a handler sends to its own loop comes in the next pass`() throws {

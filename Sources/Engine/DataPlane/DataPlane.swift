@@ -27,6 +27,7 @@ public struct DataPlane: Sendable {
     var maintenance = Maintenance()
     var blocking = Blocking()
     var early = EarlyMessages()
+    private var prefetching = Prefetch()
 
     public init(settings: ShardSettings, topology: Topology) {
         context = ShardContext(settings, Routing(node: settings.node, topology))
@@ -114,6 +115,16 @@ public struct DataPlane: Sendable {
         case .ticked: tick()
         }
         if context.notices.pending > 0 || coordination.isTransactionDue { deliverNotices() }
+    }
+
+    /// Brings the objects that the next events will look up into the processor's cache. Changes
+    /// nothing that can be observed.
+    public mutating func prefetch(_ lookups: [Prefetch.Lookup]) {
+        // A single lookup has nothing to overlap with.
+        guard lookups.count > 1 else { return }
+        store.locate(lookups, for: &prefetching)
+        coordination.locate(lookups, for: &prefetching)
+        store.finish(&prefetching)
     }
 
     // MARK: Time

@@ -74,6 +74,25 @@ struct ObjectCache {
         }
     }
 
+    /// For prefetching: reads where a lookup of the position begins.
+    @inline(__always)
+    mutating func readFirstProbe(for position: Position) -> Int {
+        Int(truncatingIfNeeded: table[home(of: position)])
+    }
+
+    /// For prefetching: the entry that a lookup would compare first. It may be another key's.
+    @inline(__always)
+    mutating func guess(at position: Position) -> CacheHandle? {
+        var probe = home(of: position)
+        while table[probe] != Self.vacant {
+            if table[probe] >> 32 == Self.tag(of: position) {
+                return CacheHandle(Int(UInt32(truncatingIfNeeded: table[probe])))
+            }
+            probe = (probe + 1) & mask
+        }
+        return nil
+    }
+
     /// Accesses an entry in place. Call `resize` after changing its object.
     ///
     /// A getter, because this compiler miscompiles `_read` into a use after free. Inlined, it loads

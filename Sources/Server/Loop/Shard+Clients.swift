@@ -13,8 +13,8 @@ extension Shard: ClientHost {
 
     func submit(_ request: WaitRequest) {
         let target = services.shard(of: request.key.position)
-        guard target != index else { return apply(.waitRequested(request)) }
-        services.mailboxes[target].send(.wait(request))
+        guard target != index else { return enqueue(.waitRequested(request)) }
+        mail.send(.wait(request), to: target)
     }
 
     func follow(_ interest: FeedInterest) { apply(.feedChanged(interest)) }
@@ -27,7 +27,7 @@ extension Shard: ClientHost {
     func notify(_ notice: WaitNotice) {
         let target = RequestNumber(rawValue: notice.waiter).loop
         guard target != index else { return clients.notify(notice) }
-        services.mailboxes[target].send(.waitNotice(notice))
+        mail.send(.waitNotice(notice), to: target)
     }
 
     func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {

@@ -16,7 +16,7 @@ extension Shard: PeerHost {
         if target == index {
             clients.sessions.holdBack(number)
         } else {
-            services.mailboxes[target].send(.heldBack(number))
+            mail.send(.heldBack(number), to: target)
         }
     }
 
@@ -53,6 +53,7 @@ extension Shard: PeerHost {
             position = Position(of: key)
             loop.readClocks()
         case .execute(let id, let arguments):
+            drainIntake()
             if let request = ChannelRequest(words: arguments) {
                 return answer(id, clients.serve(request), on: link)
             }
@@ -76,16 +77,31 @@ extension Shard: PeerHost {
             return
         }
         let target = services.shard(of: position)
-        if target == index {
-            apply(.received(consume message, from: node, link: link, header))
-        } else {
-            let request = message.requestID
-            let waiting = services.mailboxes[target].send(
-                .peer(
-                    message, from: node, link: link, header, arrivedNs: loop.now.monotonicNs),
-                unlessWaiting: Self.mailboxPeersMax)
-            if waiting == 0 { turnAway(request, link) }
+        guard target != index else { return serve(consume message, from: node, link: link, header) }
+        guard mail.backlog(of: target) < Self.mailboxPeersMax else {
+            return turnAway(message.requestID, link)
         }
+        let arrivedNs = loop.now.monotonicNs
+        mail.send(
+            .peer(consume message, from: node, link: link, header, arrivedNs: arrivedNs), to: target
+        )
+    }
+
+    /// Takes a peer's request about a key of this shard.
+    func serve(
+        _ message: consuming PeerMessage, from node: NodeNumber, link: LinkID,
+        _ header: PeerFrameHeader
+    ) {
+        var lookup: Prefetch.Lookup?
+        if case .write(_, let key, _, _, _, _) = message {
+            lookup = .write(Position(rawValue: key.position))
+        } else if case .check(_, let key, _, _) = message {
+            lookup = .read(Position(rawValue: key.position))
+        } else if case .forward = message {
+            // Whether it may still begin depends on the clock, which has just been read.
+            return apply(.received(consume message, from: node, link: link, header))
+        }
+        enqueue(.received(consume message, from: node, link: link, header), lookup)
     }
 
     private func answer(_ id: UInt64, _ reply: Reply, on link: LinkID) {
@@ -103,7 +119,8 @@ extension Shard: PeerHost {
         } else if case .control(let bytes) = message {
             control?.receive(bytes, from: node, link: link)
         } else {
-            apply(.received(consume message, from: node, link: link, header))
+            let lookup = message.answeredID.map { Prefetch.Lookup.response(id: $0) }
+            enqueue(.received(consume message, from: node, link: link, header), lookup)
         }
     }
 

@@ -50,6 +50,11 @@ final class Shard {
     var loads = LoadTurns()
     var memoryOdds = MemoryOdds()
 
+    var mail: OutgoingMail
+    private var intake = Intake()
+    /// An empty one with the memory for the next group; nil while a group is being applied.
+    private var spareIntake: Intake? = Intake()
+
     let peers = PeerTable()
     /// Whether peers, or clients, wait until the disk has caught up.
     private var arePeersHeld = false
@@ -72,6 +77,7 @@ final class Shard {
     private var wakeTimer: Timer?
     private var wakeNs = UInt64.max
     private var damagedRecords: UInt64 = 0
+    private var passCount: UInt64 = 0
     private var verification: VerificationWatch
     private var topologyWaiters: [(batch: UInt64, done: () -> Void)] = []
 
@@ -85,6 +91,7 @@ final class Shard {
         self.services = services
         self.number = number
         self.topology = topology
+        mail = OutgoingMail(services.mailboxes)
         configuration = services.configuration.current
         rules = configuration.rules(topology)
         dataPlane = DataPlane(settings: settings, topology: topology)
@@ -141,6 +148,28 @@ final class Shard {
 
     /// Gives an event to the data plane and carries out what follows from it.
     func apply(_ event: consuming ShardEvent) {
+        drainIntake()
+        applyAlone(event)
+    }
+
+    /// The same later in this pass, together with others.
+    func enqueue(_ event: consuming ShardEvent, _ lookup: Prefetch.Lookup? = nil) {
+        if intake.append(event, lookup) { drainIntake() }
+    }
+
+    /// Applies what was enqueued, and then what that enqueues.
+    func drainIntake() {
+        guard !intake.isEmpty, var group = spareIntake.take() else { return }
+        while !intake.isEmpty {
+            swap(&group, &intake)
+            dataPlane.prefetch(group.lookups)
+            for index in group.events.indices { applyAlone(group.take(at: index)) }
+            group.clear()
+        }
+        spareIntake = consume group
+    }
+
+    private func applyAlone(_ event: consuming ShardEvent) {
         // Commands of others wait here, who may have given them up while the process stood still.
         if dataPlane.isAwaitingBegin(atNs: loop.now.monotonicNs) { loop.readClocks() }
         dataPlane.apply(event, now: now, into: &effects)
@@ -154,17 +183,16 @@ final class Shard {
     func submit(_ request: consuming Request) {
         if hotKeys.isDue() { hotKeys.sample(request.operation, on: request.key) }
         let target = services.shard(of: request.key.position)
-        if target == index {
-            apply(.requested(consume request))
-        } else {
-            let count = services.mailboxes[target].send(
-                .request(request), unlessWaiting: Self.mailboxCommandsMax)
-            if count == 0 {
-                turnAway(request)
-            } else {
-                clients.turns.note(waiting: count, at: target)
-            }
-        }
+        guard target != index else { return admit(consume request) }
+        let backlog = mail.backlog(of: target)
+        guard backlog < Self.mailboxCommandsMax else { return turnAway(request) }
+        mail.send(.request(consume request), to: target)
+        clients.turns.note(waiting: backlog + 1, at: target)
+    }
+
+    private func admit(_ request: consuming Request) {
+        let (position, isRead) = (request.key.position, request.operation.kind == .read)
+        enqueue(.requested(consume request), isRead ? .read(position) : .write(position))
     }
 
     private func turnAway(_ request: Request) {
@@ -185,6 +213,12 @@ final class Shard {
 
     func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
 
+    var loopStatistics: LoopStatistics {
+        LoopStatistics(
+            passes: passCount, writeBatches: pass.closedBatch, framesSent: peers.frameCount,
+            shardMessages: mail.sentCount)
+    }
+
     var moveProgress: MoveProgress { dataPlane.maintenanceStatus.moveProgress }
 
     /// Writes that clients have begun here and that are not stored yet.
@@ -200,19 +234,19 @@ final class Shard {
         return false
     }
 
-    func receive(_ messages: [ShardMessage], host: isolated ShardHost) {
-        for message in messages {
-            switch message {
-            case .request(let request): apply(.requested(request))
+    func receive(_ messages: inout [ShardMessage], host: isolated ShardHost) {
+        for position in messages.indices {
+            switch exchange(&messages[position], with: .durable(0)) {
+            case .request(let request): admit(request)
             case .reply(let number, let reply): complete(number, reply)
-            case .wait(let request): apply(.waitRequested(request))
+            case .wait(let request): enqueue(.waitRequested(request))
             case .waitNotice(let notice): notify(notice)
             case .heldBack(let number): clients.sessions.holdBack(number)
             case .peer(let message, let node, let link, let header, let arrivedNs):
                 if case .forward = message { loop.readClocks() }
                 let nowNs = loop.now.monotonicNs
                 let waitedMs = (nowNs - min(arrivedNs, nowNs)) / 1_000_000
-                apply(.received(message.waited(ms: waitedMs), from: node, link: link, header))
+                serve(message.waited(ms: waitedMs), from: node, link: link, header)
             case .answer(let link, let message): peers.answer(link, message)
             case .loaded(let answers): finishLoads(answers)
             case .scanned(let token, let outcome): apply(.scanned(token, outcome))
@@ -235,7 +269,9 @@ final class Shard {
             case .controlReceived(let bytes, let node, let link):
                 control?.receive(bytes, from: node, link: link)
             case .heard(let epoch, let node): control?.heard(epoch: epoch, from: node)
-            case .call(let work): work(host)
+            case .call(let work):
+                drainIntake()
+                work(host)
             }
         }
     }
@@ -244,6 +280,7 @@ final class Shard {
     /// gone from the disk, durably.
     func adopt(_ newer: Topology, done: @escaping () -> Void) {
         guard newer.epoch > topology.epoch else { return done() }
+        drainIntake()
         let isFlush = newer.flushStamp > topology.flushStamp
         topology = newer
         updateRules()
@@ -320,7 +357,7 @@ final class Shard {
             if target == index {
                 complete(number, reply)
             } else {
-                services.mailboxes[target].send(.reply(number, reply))
+                mail.send(.reply(number, reply), to: target)
             }
         case .send(let node, let message, let view, _):
             if !peers.send(message, to: node, by: view) { refuse(message, of: node) }
@@ -329,7 +366,7 @@ final class Shard {
             if target == index {
                 peers.answer(link, message)
             } else {
-                services.mailboxes[target].send(.answer(link, message))
+                mail.send(.answer(link, message), to: target)
             }
         case .read(let keys, let token, let source, _): read(keys, token, for: source)
         case .scan(let start, let end, let limits, let token, _):
@@ -356,8 +393,10 @@ final class Shard {
 
     /// Commits the pass's stores and writes what waited for that.
     private func endPass() {
+        drainIntake()
         submitLoads()
         commit()
+        mail.flush()
         let feed = clients.feed
         if feed.hasWork { feed.endPass() }
         let own = loop.now
@@ -376,9 +415,9 @@ final class Shard {
             doHeavyWork()
             wakeNs = dataPlane.readNextWakeNs()
         }
-        if hasMore || loads.canBegin || feed.hasWork || dataPlane.readHasOpenBatch() {
-            loop.requestPass()
-        }
+        mail.flush()
+        let hasWork = hasMore || !intake.isEmpty || loads.canBegin || feed.hasWork
+        if hasWork || dataPlane.readHasOpenBatch() { loop.requestPass() }
         setWakeTimer(toNs: wakeNs)
         if isSyncWanted {
             pass.wantSync()
@@ -390,6 +429,7 @@ final class Shard {
 
     /// Reads the clock once more a pass: how long it took is how long others have waited.
     private func notePass() {
+        passCount += 1
         let startedNs = loop.now.monotonicNs
         let endedNs = SystemClock.monotonicNs()
         dataPlane.notePass(ns: endedNs - min(startedNs, endedNs), now: now)
@@ -405,6 +445,7 @@ final class Shard {
             pass.noteClosed(number)
             swap(&batch, &closed)
             write(number)
+            drainIntake()
         }
     }
 
@@ -595,8 +636,10 @@ final class Shard {
         loop.passEnded = nil
         control?.stop()
         for timer in timers { timer.close() }
+        drainIntake()
         clients.sessions.closeAll()
         peers.closeAll()
         commit(batchesMax: .max)
+        mail.flush()
     }
 }

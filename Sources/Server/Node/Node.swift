@@ -158,7 +158,7 @@ public final class Node {
         }
         let mailboxes = hosts.map { host in
             Mailbox<ShardMessage>(loop: host.loop) { messages in
-                host.assumeIsolated { $0.shard?.receive(messages, host: $0) }
+                host.assumeIsolated { $0.shard?.receive(&messages, host: $0) }
             }
         }
         let now = Now(monotonicNs: startedNs, wallMs: SystemClock.wallMs())

@@ -115,6 +115,14 @@ extension NodeServices: PeerServices {
         for mailbox in mailboxes { mailbox.send(.call { $0.shard?.peers.look(for: node) }) }
     }
 
+    func move(_ connection: PeerConnection.Transit, to shard: Int) {
+        mailboxes[shard].send(
+            .call { [self] host in
+                guard let shard = host.shard else { return }
+                shard.peers.adopt(connection, shard, self)
+            })
+    }
+
     func linkBroke(to node: NodeNumber) { mailboxes[0].send(.peerLinkClosed(node)) }
 
     func receiveControl(_ bytes: [UInt8], from node: NodeNumber?, on link: LinkID) {

@@ -75,8 +75,8 @@ extension NodeServices: UpkeepServices {
     }
 
     func tellExpiry(of key: ObjectKey) {
-        _ = mailboxes[shard(of: key.position)].send(
-            .expiryFound(key), unlessWaiting: Shard.mailboxCommandsMax)
+        let mailbox = mailboxes[shard(of: key.position)]
+        if mailbox.count < Shard.mailboxCommandsMax { mailbox.send(.expiryFound(key)) }
     }
 
     func countChanges(done: @escaping @Sendable (any UpkeepHost, [[Int]]) -> Void) {

@@ -21,6 +21,16 @@ final class PeerConnection: StreamHandler {
         case outcast
     }
 
+    /// A member's connection on its way to another loop: see `ShardNotice`.
+    struct Transit: Sendable {
+        fileprivate let stream: DetachedStream
+        fileprivate let node: NodeNumber
+        fileprivate let run: (id: UniqueID, life: UInt64)
+        fileprivate let ownLife: UInt64
+        fileprivate let levels: ClosedRange<FeatureLevel>
+        fileprivate let reader: PeerFrameReader
+    }
+
     private static let greetingSecondsMax = 5
     /// A joiner waits half as long for its answer.
     private static let joinerSecondsMax = 30
@@ -35,6 +45,10 @@ final class PeerConnection: StreamHandler {
     private var stream: TCPStream?
     /// Which run of which member the other side is.
     private var run: (id: UniqueID, life: UInt64)?
+    /// The run of this node that the other side was told of.
+    private var ownLife: UInt64 = 0
+    /// False once a message has been served under `id`.
+    private var mayMove = true
     /// The feature levels that the other side supports.
     private var levels = FeatureLevel.supported
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
@@ -59,6 +73,34 @@ final class PeerConnection: StreamHandler {
             return nil
         }
         self.stream = stream
+    }
+
+    init?(
+        id: LinkID, _ transit: Transit, _ host: any PeerHost, _ services: any PeerServices,
+        dirty: DirtyPeers
+    ) {
+        self.id = id
+        self.host = host
+        self.services = services
+        output = PeerOutput(dirty: dirty)
+        (state, run, ownLife) = (.member(transit.node), transit.run, transit.ownLife)
+        (levels, reader, mayMove) = (transit.levels, transit.reader, false)
+        guard let stream = try? TCPStream(transit.stream, loop: host.loop, handler: self) else {
+            return nil
+        }
+        self.stream = stream
+        output.stream = stream
+    }
+
+    /// Repeats the checks that all loops may have made while none had the connection, and serves
+    /// the frames that had arrived.
+    func continueAfterTransit() {
+        guard let stream, let run else { return }
+        guard ownLife == services.lives.life, services.admit(run.id, life: run.life) else {
+            return close()
+        }
+        castOutIfGone()
+        receiveFrames(stream)
     }
 
     /// Whether the other side has shown that it belongs here.
@@ -129,6 +171,10 @@ final class PeerConnection: StreamHandler {
 
     func streamReceived(_ stream: TCPStream, _ bytes: Span<UInt8>) {
         reader.append(bytes)
+        receiveFrames(stream)
+    }
+
+    private func receiveFrames(_ stream: TCPStream) {
         while !stream.isClosed {
             switch reader.next() {
             case .needMore: return holdIfBehind(stream)
@@ -221,9 +267,10 @@ final class PeerConnection: StreamHandler {
                 PeerHandshake.transcript(
                     role, hello: hello, acceptorID: own, acceptorNonce: nonce))
         }
+        ownLife = services.lives.life
         let welcome = PeerHandshake.Welcome(
             nodeID: own, number: host.number, nonce: nonce,
-            life: services.lives.life, code: code(.acceptor),
+            life: ownLife, code: code(.acceptor),
             monotonicNs: host.loop.now.monotonicNs)
         state = .awaitingProof(hello, expected: code(.opener))
         stream.write(PeerHandshake.frame(.welcome(welcome)))
@@ -292,19 +339,39 @@ final class PeerConnection: StreamHandler {
             let host = host
             if let node { host.hear(messages.header, from: node) }
             while let message = try messages.next() {
-                if case .control(let bytes) = message, DrainSignal(bytes) == .confirmation {
-                    drainSignal = .confirmation
-                } else if case .control(let bytes) = message {
-                    services.receiveControl(bytes, from: node, on: id)
+                if case .control(let bytes) = message {
+                    takeControl(bytes, from: node)
                 } else if let node {
                     host.route(message, from: node, link: id, messages.header)
                 } else {
                     return drop("a joining node sent a message that only members may send")
                 }
+                mayMove = false
             }
         } catch {
             drop("a frame cannot be decoded: \(error)")
         }
+    }
+
+    private func takeControl(_ bytes: [UInt8], from node: NodeNumber?) {
+        if DrainSignal(bytes) == .confirmation {
+            drainSignal = .confirmation
+        } else if let node, let notice = ShardNotice(bytes) {
+            move(to: notice.counterpart(among: services.shardCount), node)
+        } else {
+            services.receiveControl(bytes, from: node, on: id)
+        }
+    }
+
+    /// A connection that cannot move works all the same: its requests pass through the mailboxes.
+    private func move(to shard: Int, _ node: NodeNumber) {
+        guard mayMove, shard != host.index, drainSignal == nil, output.queuedBytes == 0, let run,
+            let detached = stream?.detach()
+        else { return }
+        let transit = Transit(
+            stream: detached, node: node, run: run, ownLife: ownLife, levels: levels, reader: reader
+        )
+        services.move(transit, to: shard)
     }
 
     private func verdict(on hello: PeerHandshake.Hello) -> PeerLives.Verdict {

@@ -49,6 +49,7 @@ protocol PeerServices: AnyObject, Sendable {
     var founding: Founding { get }
     var addresses: PeerAddresses { get }
     var tls: NodeTLS { get }
+    var shardCount: Int { get }
     /// Connections of each loop that have not proven yet who they are.
     var strangersMax: Int { get }
     /// Whether peers are to be read from: not while what they write piles up for a disk that lags.
@@ -66,6 +67,8 @@ protocol PeerServices: AnyObject, Sendable {
     func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now)
     /// Something was learnt about where the member is: all loops try there at once.
     func look(for node: NodeNumber)
+    /// Has the loop of `shard` continue a member's connection.
+    func move(_ connection: PeerConnection.Transit, to shard: Int)
     /// For the failure detector: a connection to the node broke.
     func linkBroke(to node: NodeNumber)
     /// For the control plane; nil: from a node that joins.

@@ -24,6 +24,7 @@ final class PeerTable {
     var queueBytesMax = 0
 
     var acceptedCount: Int { accepted.count }
+    var frameCount: UInt64 { dirty.frameCount }
 
     var plaintextCount: Int {
         accepted.values.count { $0.isPlaintext }
@@ -134,6 +135,16 @@ final class PeerTable {
         accepted[id.rawValue] = connection
     }
 
+    /// Continues a member's connection that another loop has accepted.
+    func adopt(
+        _ transit: PeerConnection.Transit, _ host: any PeerHost, _ services: any PeerServices
+    ) {
+        lastSerial += 1
+        let id = LinkID(loop: host.index, serial: lastSerial)
+        accepted[id.rawValue] = PeerConnection(id: id, transit, host, services, dirty: dirty)
+        accepted[id.rawValue]?.continueAfterTransit()
+    }
+
     /// A later run of the node has come: nothing is sent to earlier ones, nor heard from them.
     func leaveRuns(of id: UniqueID, before life: UInt64) {
         for link in links + controlLinks { link?.leaveRun(of: id, before: life) }
@@ -204,6 +215,8 @@ struct PeerQueue: Sendable {
 /// The connections that have something to write at the end of this pass.
 final class DirtyPeers {
     private var links: [PeerOutput] = []
+    /// Frames that all of the loop's connections have sent.
+    fileprivate(set) var frameCount: UInt64 = 0
 
     /// Taken out meanwhile, and put back: a property is looked up at each access.
     func add(_ output: PeerOutput) {
@@ -259,6 +272,7 @@ final class PeerOutput {
 
     @inline(__always)
     private func write(_ frame: [UInt8], to stream: TCPStream) {
+        dirty.frameCount += 1
         guard held != nil else { return stream.write(frame) }
         heldBytes += frame.count
         held?.append(frame)

@@ -33,7 +33,7 @@ struct NodeMetrics {
     var all: [Metric] {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
-            + StorageMetrics(services).all
+            + total.loop.metrics + StorageMetrics(services).all
     }
 
     // MARK: The process

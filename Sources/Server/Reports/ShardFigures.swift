@@ -15,6 +15,7 @@ struct ShardFigures: Sendable {
     var inputBytes: UInt64 = 0
     var outputBytes: UInt64 = 0
     var mailboxRefusals: UInt64 = 0
+    var loop = LoopStatistics()
     var engine = ShardCounters()
     var inFlight = 0
     var parked = 0
@@ -51,6 +52,7 @@ struct ShardFigures: Sendable {
         inputBytes = shard.clients.statistics.inputBytes
         outputBytes = shard.clients.statistics.outputBytes
         mailboxRefusals = shard.clients.statistics.mailboxRefusals
+        loop = shard.loopStatistics
         engine = shard.dataPlane.counters
         inFlight = shard.dataPlane.inFlightCount
         parked = shard.dataPlane.parkedCount
@@ -88,6 +90,7 @@ struct ShardFigures: Sendable {
         inputBytes += other.inputBytes
         outputBytes += other.outputBytes
         mailboxRefusals += other.mailboxRefusals
+        loop.add(other.loop)
         engine.add(other.engine)
         inFlight += other.inFlight
         parked += other.parked

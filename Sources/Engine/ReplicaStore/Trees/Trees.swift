@@ -199,6 +199,14 @@ struct Trees: Sendable {
         }
     }
 
+    /// For prefetching: reads the leaf that a write at the position changes.
+    @inline(__always)
+    mutating func readLeaf(at position: Position) -> Int {
+        let index = partitioning.partition(of: position).index
+        let leaf = Segments.index(of: position, partitioning, scale: trees[index].scale)
+        return trees[index].leaves.isEmpty ? 0 : Int(trees[index].leaves[leaf].count)
+    }
+
     /// See `SumTree.cutMs`.
     func watermarkMs(of partition: PartitionID) -> UInt64 { trees[partition.index].cutMs }
 

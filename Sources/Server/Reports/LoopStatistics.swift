@@ -1,0 +1,31 @@
+internal import MartletAdmin
+
+/// How well a shard's work is batched.
+struct LoopStatistics: Sendable {
+    var passes: UInt64 = 0
+    var writeBatches: UInt64 = 0
+    var framesSent: UInt64 = 0
+    var shardMessages: UInt64 = 0
+
+    mutating func add(_ other: LoopStatistics) {
+        passes += other.passes
+        writeBatches += other.writeBatches
+        framesSent += other.framesSent
+        shardMessages += other.shardMessages
+    }
+
+    var metrics: [Metric] {
+        [
+            .total("martlet_loop_passes_total", "Iterations of the shards' event loops.", passes),
+            .total(
+                "martlet_write_batches_total", "Write batches that the shards gave to RocksDB.",
+                writeBatches),
+            .total(
+                "martlet_peer_frames_sent_total",
+                "Frames sent to other nodes; each holds one or more messages.", framesSent),
+            .total(
+                "martlet_shard_messages_total",
+                "Requests and responses passed between the shards of this node.", shardMessages),
+        ]
+    }
+}
