@@ -14,7 +14,7 @@ MEMORY_MB = 256
 PIPELINE = 16
 KEYS = 2_000_000
 KEYS_QUICK = 200_000
-GOAL = 2
+GOAL = 1.7
 
 
 def measure(programs, runner, report):

@@ -23,10 +23,9 @@ LOAD_SECONDS = 8
 def usage(programs: Untyped, system: Untyped, keys: int) -> float:
     """Returns the seconds that it took."""
     program = pathlib.Path(programs.bench).with_name("martletctl")
-    host, port = system.admins[0]
     began = time.monotonic()
     done = subprocess.run(
-        [program, "--admin", f"{host}:{port}", "--json", "keys", "usage"],
+        [program, "--admin", system.admins[0], "--json", "keys", "usage"],
         capture_output=True, text=True, check=False)
     if done.returncode != 0 or json.loads(done.stdout)["keys"] != keys:
         raise serving.StartError(f"keys usage has not counted {keys}: {done.stdout}{done.stderr}")

@@ -37,3 +37,18 @@ def start(programs: Untyped, program: str, cache_mebibytes: int) -> Untyped:
     address = ("127.0.0.1", port)
     serving.wait_until(process, "Kvrocks", lambda: serving.command(address, "PING") == "PONG")
     return serving.System("Kvrocks", [address], [process])
+
+
+def start_replicated(programs: Untyped, program: str, cache_mebibytes: int) -> Untyped:
+    """A master with two asynchronous replicas. Clients use the master, and all CPU time counts."""
+    master, *replicas = (start(programs, program, cache_mebibytes) for _ in range(3))
+    [(host, port)] = master.addresses
+    for replica in replicas:
+        [address], [process] = replica.addresses, replica.processes
+        serving.command(address, "SLAVEOF", host, str(port))
+        serving.wait_until(
+            process, "Kvrocks",
+            lambda at=address: "master_link_status:up" in serving.command(at, "INFO"))
+        master.processes.append(process)
+    master.name = "Kvrocks ×3"
+    return master

@@ -148,8 +148,8 @@ def measure(options):
         programs = Programs(binaries, Path(directory), options.martlet_option)
         report, failed = Report(), []
         machine.describe(report, programs, settings, options.dir, REPOSITORY)
-        runner = Runner(programs, settings)
         for name in names:
+            runner = Runner(programs, settings)
             print(f"== {name}", file=sys.stderr, flush=True)
             try:
                 SECTIONS[name].measure(programs, runner, report)

@@ -8,7 +8,7 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import proc
+from . import counts, proc
 from .servers import StartError
 
 # A server is quiet when it uses less than this part of a core.
@@ -47,6 +47,7 @@ class Result:
 
     figures: dict
     cpu_seconds: float
+    counts: dict | None = None
 
     @property
     def rate(self):
@@ -68,6 +69,8 @@ class Runner:
     def __init__(self, programs, settings):
         self.programs = programs
         self.settings = settings
+        # Whether `measure` fills `Result.counts`, which needs a plaintext admin port.
+        self.is_counting = False
 
     def arguments(self, system, options, cluster=False, connections=None):
         arguments = [self.programs.bench, "--protocol", system.protocol, "--json", "--quiet"]
@@ -121,8 +124,12 @@ class Runner:
         if self.settings.warm_up_seconds:
             self.drive(
                 system, [*options, "--duration", self.settings.warm_up_seconds, workload], cluster)
-        return self.drive(
+        before = counts.read(system) if self.is_counting else None
+        result = self.drive(
             system, [*options, "--duration", self.settings.seconds, workload], cluster)
+        if self.is_counting:
+            result.counts = counts.read(system) - before
+        return result
 
     def alternate(self, contestants, options, workload):
         """Measures all contestants in turn, for several rounds: [(system, cluster)] → a list of

@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import datatypes, jobs, linearizable, workloads
+from . import counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -16,9 +16,9 @@ VALUE_SIZE = 64
 # (workload, pipeline depth): the operations that are compared with Redis.
 CASES = [("set", 1), ("get", 1), ("set", 16), ("get", 16)]
 # Operations per server CPU-second, as a part of those of one Redis.
-SINGLE_GOALS = {("set", 1): 0.6, ("get", 1): 0.85, ("set", 16): 0.2, ("get", 16): 0.5}
-CLUSTER_GOALS = {("set", 1): 0.25, ("get", 1): 0.22, ("set", 16): 0.12, ("get", 16): 0.1}
-ETCD_GOAL = 5
+SINGLE_GOALS = {("set", 1): 0.75, ("get", 1): 0.95, ("set", 16): 0.55, ("get", 16): 0.8}
+CLUSTER_GOALS = {("set", 1): 0.3, ("get", 1): 0.45, ("set", 16): 0.17, ("get", 16): 0.3}
+ETCD_GOALS = {"set": 6, "get": 5}
 # Of what another build does: the same, as far as can be told.
 BUILD_GOALS = {case: 0.97 for case in CASES}
 
@@ -81,6 +81,7 @@ def compare(runner, report, contestants, goals):
     for system in {id(each[1]): each[1] for each in contestants}.values():
         runner.load(system, options)
     names = [name for name, _, _ in contestants]
+    runner.is_counting = True
     for workload, pipeline in CASES:
         results = runner.alternate(
             [(system, cluster) for _, system, cluster in contestants],
@@ -89,9 +90,12 @@ def compare(runner, report, contestants, goals):
         report.title(what, level=3)
         # The goals are those of a plain client: what a cluster-aware one adds is for information.
         report.table(HEADER, [
-            [*row(name, each, results[0]), ""] if cluster
+            [*row(name, each, results[0]), ""] if cluster or not system.admins
             else row_with_goal(report, what, name, each, results[0], goals[workload, pipeline])
-            for (name, _, cluster), each in zip(contestants, results)])
+            for (name, system, cluster), each in zip(contestants, results)])
+        report.table(counts.HEADER, [
+            counts.row(name, each, replicas=len(system.pids))
+            for (name, system, _), each in zip(contestants, results)])
         note_errors(report, names, results)
 
 
@@ -113,7 +117,8 @@ def single(programs, runner, report):
     settings = {"wal_sync": 1000}
     first, goals = reference(programs, runner, SINGLE_GOALS, **settings)
     martlet = programs.start_martlet("Martlet", **settings)
-    compare(runner, report, [first, ("Martlet", martlet, False)], goals)
+    others = [(each.name, each, False) for each in rivals.single(programs)]
+    compare(runner, report, [first, *others, ("Martlet", martlet, False)], goals)
 
 
 def cluster(programs, runner, report):
@@ -126,8 +131,9 @@ def cluster(programs, runner, report):
     settings = {"nodes": 3, "n": 3, "r": 2, "w": 2, "wal_sync": 1000}
     first, goals = reference(programs, runner, CLUSTER_GOALS, **settings)
     martlet = programs.start_martlet("Martlet ×3", **settings)
+    others = [(each.name, each, False) for each in rivals.replicated(programs)]
     compare(runner, report, [
-        first, ("Martlet ×3, plain", martlet, False),
+        first, *others, ("Martlet ×3, plain", martlet, False),
         ("Martlet ×3, cluster-aware", martlet, True)], goals)
 
 
@@ -170,7 +176,7 @@ def etcd(programs, runner, report):
         report.title(title, level=3)
         what = f"{title} against etcd"
         report.table(header, [
-            row_with_goal(report, what, name, each, results[0], ETCD_GOAL)
+            row_with_goal(report, what, name, each, results[0], ETCD_GOALS[workload])
             for name, each in zip(("etcd ×3", "Martlet ×3"), results)])
         theirs_ms, ours_ms = [median(each, lambda one: one.latency("p99")) for each in results]
         report.goal(
@@ -254,8 +260,9 @@ def ycsb(programs, runner, report):
 
 
 SECTIONS = {
-    "single": Section("one node against Redis", single),
+    "single": Section("one node against Redis, and $VALKEY and $KVROCKS if found", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
+    "shards": Section("the cost of a request with 1, 2, 4 and 8 shards", shards.measure),
     "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),
     "etcd": Section("three nodes that sync every write, against three of etcd", etcd),

@@ -104,12 +104,12 @@ class Programs:
 
     # Redis
 
-    def start_redis(self, *options):
+    def start_redis(self, *options, program=None):
         directory = self.new_directory()
         [port] = free_ports(1)
         process = self.start(
-            [self.redis, "--bind", "127.0.0.1", "--port", port, "--dir", directory, "--save", "",
-             "--appendonly", "yes", "--appendfsync", "everysec", *options], directory)
+            [program or self.redis, "--bind", "127.0.0.1", "--port", port, "--dir", directory,
+             "--save", "", "--appendonly", "yes", "--appendfsync", "everysec", *options], directory)
         address = ("127.0.0.1", port)
         wait_until(process, "Redis", lambda: command(address, "PING") == "PONG")
         return System("Redis", [address], [process])

@@ -1,0 +1,42 @@
+"""The stores that `single` and `cluster` include where they are installed."""
+
+import contextlib
+import os
+import shutil
+from typing import Any
+
+from . import kvrocks, servers
+
+# The older parts of tools/bench have no type annotations.
+Untyped = Any
+serving: Untyped = servers
+
+# Martlet's default `memory`.
+CACHE_MEBIBYTES = 256
+
+
+def find_kvrocks() -> str | None:
+    with contextlib.suppress(serving.StartError):
+        return kvrocks.find()
+    return None
+
+
+def start_valkey(programs: Untyped) -> Untyped:
+    """None unless it is on PATH, or $VALKEY names it. Its settings are those of Redis."""
+    program = shutil.which(os.environ.get("VALKEY") or "valkey-server")
+    if not program:
+        return None
+    system = programs.start_redis(program=os.path.abspath(program))
+    system.name = "Valkey"
+    return system
+
+
+def single(programs: Untyped) -> list[Untyped]:
+    program = find_kvrocks()
+    found = [start_valkey(programs), program and kvrocks.start(programs, program, CACHE_MEBIBYTES)]
+    return [system for system in found if system]
+
+
+def replicated(programs: Untyped) -> list[Untyped]:
+    program = find_kvrocks()
+    return [kvrocks.start_replicated(programs, program, CACHE_MEBIBYTES)] if program else []
