@@ -108,6 +108,22 @@ extension ClusterScenarios.JobScenarios {
         #expect(!run.isSuccess && run.errors.contains(/missing slots \d+-\d+/))
     }
 
+    @Test func `the client lists and cancels jobs, and finds hot keys`() async throws {
+        let cluster = try Cluster.voting(3)
+        try fill(cluster)
+        let client = try Martlet(Martlet.Configuration(nodes: ["127.0.0.1:\(cluster.ports[1])"]))
+        let endless = ["DKEYS", "MAPREDUCE", "function() while true do end end", Self.add, "ASYNC"]
+        let id = try #require(try cluster[0].connect().call(endless).text)
+        #expect(try await client.jobs().map { [$0.id, $0.kind] } == [[id, "mapreduce"]])
+        try await client.cancelJob(id)
+        #expect(try await client.jobs().map(\.state) == ["cancelled"])
+
+        let commands = Array(repeating: [["GET", "n:7"], ["INCR", "n:8"]], count: 1000)
+        _ = try cluster[2].connect().pipeline(commands.flatMap(\.self))
+        let hot = try await client.hotKeys(count: 1)
+        #expect(hot.reads.map(\.key) == ["n:7"] && hot.writes.map(\.key) == ["n:8"])
+    }
+
     @Test func `jobs and hot keys obey the ACL rules`() throws {
         let cluster = try Cluster.voting(3)
         try fill(cluster)

@@ -11,8 +11,30 @@ enum PeerSamples {
         return consistency
     }()
 
+    private static let logBodies: [LogMessage.Body] = {
+        let ballot = LogBallot(epoch: 300, round: 7, node: NodeNumber(rawValue: 258))
+        let id = TransactionID(driver: NodeNumber(rawValue: 2), run: .max, serial: 300)
+        let entries: [LogEntry] = [.empty, .write(key, record: [1, 2]), .intent(key, id)]
+        var promise = LogMessage.Promise()
+        (promise.ballot, promise.base, promise.entries) = (ballot, 1, entries)
+        (promise.counter, promise.isDoubtful) = (1 << 50, true)
+        var append = LogMessage.Append()
+        (append.ballot, append.round, append.base, append.commit) = (ballot, 1, 2, 3)
+        (append.previous, append.entries, append.counter, append.settledEpoch) = (4, entries, 5, 6)
+        (append.wantsSync, append.isSpaceLow) = (true, true)
+        var ack = LogMessage.Acknowledgement()
+        (ack.ballot, ack.round, ack.stored, ack.applied, ack.base) = (ballot, 1, 4, 3, 2)
+        (ack.settledEpoch, ack.hasGap, ack.digest) = (5, true, .max)
+        return [
+            .canvass, .canvassed(promised: ballot), .prepare(ballot), .promise(promise),
+            .append(append), .acknowledgement(ack), .rejection(promised: .none),
+        ]
+    }()
+
     /// One of each kind.
-    static let all: [PeerMessage] = [
+    static let all = others + logBodies.map { .log(LogMessage(position: 1 << 60, $0)) }
+
+    private static let others: [PeerMessage] = [
         .write(id: 1, key: key, wantsDurability: true, record: [1, 2, 3], patienceMs: 1000),
         .check(id: 300, key: key, fingerprint: 0xF0E0_D0C0_B0A0_9080),
         .forward(id: 7, consistency: consistency, arguments: [Array("GET".utf8), [], [0xFF]]),

@@ -35,8 +35,8 @@ def test_page(cluster: Cluster, browser: Browser) -> None:
     browser.set_width(1280)
     browser.open(cluster.nodes[0].page_url)
     for check in (
-        at_rest, charts_cover_the_cluster, rates_and_percentiles, explain, themes, narrow_window,
-        rare_warnings, join_with_a_node_down, outage,
+        at_rest, charts_cover_the_cluster, rates_and_percentiles, explain, keys, themes,
+        narrow_window, rare_warnings, join_with_a_node_down, outage,
     ):
         check(cluster, browser)
         expect_equal(browser.problems, [], f"console messages in {check.__name__}")
@@ -137,6 +137,19 @@ def explain(cluster: Cluster, browser: Browser) -> None:
     browser.wait_for("#explanation", "cannot be explained A hexadecimal key needs")
     browser.explain("absent" * 50)
     browser.wait_for("#explanation", "No such key")
+
+
+def keys(cluster: Cluster, browser: Browser) -> None:
+    name = "<img src=x>:hot"
+    write(cluster.nodes[1], "SET", name, "1")
+
+    def is_shown() -> object:
+        cluster.nodes[1].send(*[["GET", name]] * 200)
+        return re.search(rf"Most read Key Database Rate {name} 0 ", browser.text("#hot-keys"))
+
+    wait_until(is_shown, lambda: f"no hot key in {browser.text('#hot-keys')!r}")
+    browser.evaluate("document.getElementById('usage-form').requestSubmit()")
+    browser.wait_for("#usage", r"^3 keys, .* <img src=x>: 1 ")
 
 
 def themes(_: Cluster, browser: Browser) -> None:
