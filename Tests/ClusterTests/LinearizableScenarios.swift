@@ -25,6 +25,25 @@ extension Cluster {
 }
 
 extension ClusterScenarios.LinearizableScenarios {
+    @Test func `a scan shows writes that followers have not applied yet`() throws {
+        let cluster = try Cluster.voting(3)
+        try cluster.setMode("set", "lin:", "mode=linearizable")
+        let keys = (0..<40).map { "lin:\($0)" }
+        for node in cluster.nodes {
+            let connection = try node.connect()
+            for (command, count) in [(["SET", "v"], keys.count), (["DEL"], 0)] {
+                let writes = keys.map { [command[0], $0] + command.dropFirst() }
+                try wait(for: "the writes") {
+                    try connection.pipeline(writes).allSatisfy { !$0.isError }
+                }
+                guard case .array(let found) = try connection.call("KEYS", "lin:*") else {
+                    throw Failure("KEYS has failed")
+                }
+                #expect(found.count == count)
+            }
+        }
+    }
+
     private func record(
         mode: String,
         faults: (Cluster, any FaultyNetwork, FakeClock) -> [(

@@ -37,6 +37,14 @@ import Testing
         #expect(merged.next == ScanCursor(before: Position(of: keys[2])))
     }
 
+    @Test func `a key with a write in some log is disputed, whatever the pages list`() {
+        var logging = page(Array(keys[0...1]))
+        logging.disputed = [keys[1], keys[2], keys[1]]
+        #expect(ScanAnswer(ScanAnswer.page(logging).reply) == .page(logging))
+        let merged = ScanRound.merge([page(Array(keys[0...1])), logging], of: scan)
+        #expect(merged.keys == [keys[0]] && merged.disputed == [keys[1], keys[2]])
+    }
+
     private func twoOf(_ some: [NodeNumber]) -> ScanRound {
         ScanRound(scan, [ScanQuorum(needed: 2, of: nodes)], asking: some, own: nodes[0])
     }

@@ -83,7 +83,9 @@ extension DataPlane {
 
     /// What a page of `scan` need not read of this shard's partitions.
     public func skips(of scan: PageScan) -> ScanSkips {
-        ScanSkips(scan, store.trees.whole, store.vnodes, context)
+        var skips = ScanSkips(scan, store.trees.whole, store.vnodes, context)
+        skips.loggedKeys = coordination.logs.writtenKeys(in: scan.positions)
+        return skips
     }
 
     /// Partitions that are not served because they are unverified.

@@ -40,6 +40,11 @@ struct LogReplica: Sendable {
 
     func entries(after index: UInt64) -> [LogEntry] { slots[Int(index - base)...].map(\.entry) }
 
+    /// The keys of its writes; some more than once.
+    var writtenKeys: [PeerKey] {
+        slots.compactMap { if case .write(let key, _) = $0.entry { key } else { nil } }
+    }
+
     /// Whether an entry with a key matches. The second argument is `Slot.sinceNs`.
     func contains(where isWanted: (LogEntry, UInt64) -> Bool) -> Bool {
         slots.contains { $0.entry.key != nil && isWanted($0.entry, $0.sinceNs) }
@@ -132,6 +137,19 @@ struct LogReplica: Sendable {
 
     /// Makes `takeDue` return the entries again that could not be applied.
     mutating func retry() { started = applied }
+
+    /// Has the key's applied writes applied again. Returns the last one's index, if there is any.
+    mutating func reapply(_ key: PeerKey) -> UInt64? {
+        var lastIndex: UInt64?
+        for offset in slots.indices where slots[offset].progress == .applied {
+            guard case .write(key, _) = slots[offset].entry else { continue }
+            slots[offset].progress = .waiting
+            applied = min(applied, base + UInt64(offset))
+            lastIndex = base + UInt64(offset) + 1
+        }
+        retry()
+        return lastIndex
+    }
 
     private mutating func advanceApplied() {
         while applied < commit, slots[Int(applied - base)].progress == .applied { applied += 1 }

@@ -89,6 +89,13 @@ struct PartitionLogs: Sendable {
             != nil
     }
 
+    /// The keys with writes in a log, which a majority's stores may not show yet.
+    func writtenKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
+        active.filter { all[$0.index].replica.positions.overlaps(positions) }
+            .flatMap { all[$0.index].replica.writtenKeys }.map { ObjectKey($0) }
+            .filter { positions.contains($0.position) }
+    }
+
     mutating func activate(_ partition: PartitionID) {
         if !exchange(&all[partition.index].isActive, with: true) { active.append(partition) }
     }

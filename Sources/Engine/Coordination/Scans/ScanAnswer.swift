@@ -11,14 +11,15 @@ public enum ScanAnswer: Sendable, Equatable {
     public static let unreadable = failed(
         .error("ERR too few replicas can read all of their keys; see their logs"))
 
-    /// The reply of `SCAN`: the next cursor, 0 at the end, and the keys.
+    /// The reply of `SCAN`: the next cursor, 0 at the end, and the keys. A replica adds its
+    /// disputed keys if it has any, which takes feature level 3.
     public var reply: Reply {
         switch self {
         case .failed(let reply): reply
         case .page(let page):
-            .array([
-                .bulk("\(page.next?.rawValue ?? 0)"), .array(page.keys.map { .bulk($0) }),
-            ])
+            .array(
+                [.bulk("\(page.next?.rawValue ?? 0)"), .array(page.keys.map { .bulk($0) })]
+                    + (page.disputed.isEmpty ? [] : [.array(page.disputed.map { .bulk($0) })]))
         }
     }
 
@@ -32,7 +33,7 @@ public enum ScanAnswer: Sendable, Equatable {
             self = .failed(reply)
             return
         }
-        guard case .array(let parts) = reply, parts.count == 2, case .bulk(let text) = parts[0],
+        guard case .array(let parts) = reply, 2...3 ~= parts.count, case .bulk(let text) = parts[0],
             let cursor = UInt64(String(decoding: text, as: UTF8.self)),
             case .array(let items) = parts[1]
         else {
@@ -42,6 +43,9 @@ public enum ScanAnswer: Sendable, Equatable {
         var page = PageScan.Page()
         page.next = cursor == 0 ? nil : ScanCursor(rawValue: cursor)
         for case .bulk(let key) in items { page.keys.append(key) }
+        if parts.count == 3, case .array(let disputed) = parts[2] {
+            for case .bulk(let key) in disputed { page.disputed.append(key) }
+        }
         self = .page(page)
     }
 }

@@ -21,7 +21,7 @@ public struct ScanQuorum: Sendable, Equatable {
 ///
 /// It asks as many replicas as a read does, so at least one lists each acknowledged key. A key
 /// exists if all responders that store it list it. Any other listed key is probed by a quorum read,
-/// which also repairs it.
+/// which also repairs it. So is a linearizable key with a write in a responder's log.
 ///
 /// The caller carries out the effects, and reports their results as events.
 public struct ScanRound: Sendable {
@@ -69,14 +69,9 @@ public struct ScanRound: Sendable {
     ) {
         let holding = topology.holding(
             of: topology.partitioning.partition(of: scan.positions.lowerBound))
-        var nodes =
+        let nodes =
             holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
-        let quorums = rules.quorumsOfScan(wanted, holding)
-        // Followers apply a log's writes after they are acknowledged.
-        if topology.linearizable.isUsed, let leader = holding.row.first(where: nodes.contains) {
-            nodes = [leader] + nodes.filter { $0 != leader }
-        }
-        self.init(scan, quorums, asking: nodes, own: own)
+        self.init(scan, rules.quorumsOfScan(wanted, holding), asking: nodes, own: own)
         for node in nodes { shares[node] = holding.share(readAt: node) }
     }
 
@@ -183,7 +178,11 @@ public struct ScanRound: Sendable {
     ) -> PageScan.Page {
         guard let first = pages.first else { return PageScan.Page() }
         let areEqual = pages.allSatisfy { $0.next == first.next && $0.keys == first.keys }
-        if areEqual, scan.positions.upperBound == Position(rawValue: .max) { return first }
+        // Looked up and never iterated.
+        let logged = Set(pages.flatMap(\.disputed))
+        if areEqual, logged.isEmpty, scan.positions.upperBound == Position(rawValue: .max) {
+            return first
+        }
         var merged = PageScan.Page()
         merged.next = pages.compactMap(\.next).min()
         let end = merged.next
@@ -191,7 +190,7 @@ public struct ScanRound: Sendable {
         var counts: [[UInt8]: Int] = [:]
         var order: [[UInt8]] = []
         for page in pages {
-            for key in page.keys {
+            for key in page.keys + page.disputed {
                 let position = Position(of: key, in: scan.database)
                 let isInside =
                     end.map { ScanCursor(before: position) < $0 } ?? true
@@ -202,7 +201,8 @@ public struct ScanRound: Sendable {
             }
         }
         for key in order {
-            if counts[key] == pages.count - shares.count(where: { !$0.contains(key) }) {
+            let holders = pages.count - shares.count { !$0.contains(key) }
+            if counts[key] == holders, !logged.contains(key) {
                 merged.keys.append(key)
             } else {
                 merged.disputed.append(key)

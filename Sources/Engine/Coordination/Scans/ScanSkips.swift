@@ -1,6 +1,8 @@
 internal import MartletAntiEntropy
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
+internal import MartletRecords
 
 /// Positions at which a node holds no live key, so that a page of a scan need not read them.
 ///
@@ -13,9 +15,14 @@ public struct ScanSkips: Sendable {
 
     /// Disjoint, in no order.
     private var ranges: [ClosedRange<Position>] = []
+    /// Keys with writes in this node's partition logs. The disk does not decide about them, so a
+    /// page reports them as disputed.
+    var loggedKeys: [ObjectKey] = []
 
     /// Combines the skips of all shards.
-    public init(joining parts: [ScanSkips]) { ranges = parts.flatMap(\.ranges) }
+    public init(joining parts: [ScanSkips]) {
+        (ranges, loggedKeys) = (parts.flatMap(\.ranges), parts.flatMap(\.loggedKeys))
+    }
 
     /// The skips of one shard, as far as the page can reach.
     init(_ scan: PageScan, _ trees: Trees, _ vnodes: Vnodes, _ context: ShardContext) {
@@ -97,6 +104,11 @@ public struct ScanSkips: Sendable {
             page.next = more.next
             if more.next != nil { break }
         }
+        page.disputed = loggedKeys.filter { key in
+            page.next.map { ScanCursor(before: key.position) < $0 } ?? true
+                && key.database == scan.database && scan.match?.matches(key.bytes) ?? true
+        }
+        .map(\.bytes)
         return .page(page)
     }
 
