@@ -45,6 +45,11 @@ struct Mail {
         _ connection: Connection, isAnswer: Bool
     ) {
         guard let process = cluster[index].process else { return }
+        if case .log = message,
+            cluster.network.withoutLogMessages.contains(where: { $0 == index || $0 == target })
+        {
+            return
+        }
         cluster.trace.note(message, from: index, to: target)
         cluster.noteFallback(message, to: target)
         // What has to leave in another frame leaves later.

@@ -41,6 +41,8 @@ struct Network {
     /// connection that ended with it.
     private var lastWords = WayTable<UInt32?>(initial: nil)
     var rules: [Way: Rule] = [:]
+    /// Nodes that neither send nor get messages about partition logs.
+    var withoutLogMessages: [Int] = []
     /// What a rule holds back, in the order in which it was sent.
     private(set) var held: [Envelope] = []
 

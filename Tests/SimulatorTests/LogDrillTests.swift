@@ -7,7 +7,7 @@ import Testing
         #expect(try SimulationResult(racing: seed).findings == [])
     }
 
-    @Test(arguments: Array(UInt64(1)...30) + [64, 155, 263])
+    @Test(arguments: Array(UInt64(1)...30) + [64, 155, 263, 405])
     func `linearizable keys are strictly serializable under faults`(seed: UInt64) throws {
         #expect(try SimulationResult(logging: seed).findings.isEmpty)
     }

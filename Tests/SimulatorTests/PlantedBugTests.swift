@@ -8,7 +8,7 @@ import Testing
         "reusesDot", "lastWriterWins", "overwritesInsteadOfMerging", "answersBeforeQuorum",
         "countsFallbacksForPw", "tombstoneDropsContext", "putIgnoresContext", "ignoresLogAge",
         "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
-        "lowersQuorumsEarly", "mergeDropsConcurrentAdds",
+        "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "movesWithoutLog", "restartsCounters",
     ])
     func `a deliberate bug is found`(name: String) throws {
         let bug = try #require(PlantedBug.all.first { $0.name == name })

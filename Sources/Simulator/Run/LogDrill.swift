@@ -44,7 +44,9 @@ final class LogDrill {
         if !kinds.isEmpty, !random.oneIn(4) {
             (options.nodes, options.n) = (max(options.nodes, 3), max(options.n, 3))
         }
-        if min(options.nodes, options.n) < 3 { kinds.removeAll { $0 == .restore } }
+        // A majority must keep its data.
+        if min(options.nodes, options.n) < 3 { kinds.removeAll(where: \.losesData) }
+        if kinds.contains(.restore) { kinds.removeAll { $0 == .corruption } }
         if !kinds.isEmpty, random.oneIn(3) {
             (options.weather.keepsOrder, options.weather.lossOneIn) = (false, 100)
             (options.weather.stragglerOneIn, options.weather.duplicateOneIn) = (300, 50)
@@ -57,15 +59,15 @@ final class LogDrill {
         (isHealthy, changesModes) = (kinds.isEmpty, kinds.isEmpty && random.oneIn(2))
         faults = LogFaults(scene.cluster, kinds: kinds, seed: random.next())
         janitors = Janitors(scene.cluster)
+        let losesData = kinds.contains(where: \.losesData)
         // What one replica has alone is lost with it.
         let mayLose =
-            !kinds.isEmpty && !kinds.contains(.restore) && min(options.nodes, options.n) > 2
-            && random.oneIn(4)
+            !kinds.isEmpty && !losesData && min(options.nodes, options.n) > 2 && random.oneIn(4)
         let unwanted: [Reshaping.Wish] =
-            mayLose ? [.replicate] : kinds.contains(.restore) ? [.lose, .replicate] : [.lose]
+            mayLose ? [.replicate] : losesData ? [.lose, .replicate] : [.lose]
         var wishes = Reshaping.Wish.allCases.filter { !unwanted.contains($0) } + [.join, .leave]
         // Restoring one of two voters loses Raft's majority, which takes an operator.
-        if kinds.contains(.restore), options.nodes < 5 { wishes.removeAll { $0 == .leave } }
+        if losesData, options.nodes < 5 { wishes.removeAll { $0 == .leave } }
         reshaping = random.oneIn(2) ? nil : Reshaping(scene, wishes: wishes, &random)
         open = Array(repeating: nil, count: Int.random(in: 3...6, using: &random))
         self.random = random
@@ -75,8 +77,9 @@ final class LogDrill {
         // An empty cluster would change its placement at once.
         for node in cluster.members { cluster.submit("SET filler\(node.index) 1", at: node.index) }
         if !changesModes { setMode(.linearizable) }
-        wait(msMax: 60_000) { changesModes || isInMode }
-        guard changesModes || isInMode else { return fail("the keys have not become linearizable") }
+        let isReady = { [self] in changesModes || cluster.hasLinearizableKeys }
+        wait(msMax: 60_000, until: isReady)
+        guard isReady() else { return fail("the keys have not become linearizable") }
         // The other modes have no fencing tokens.
         let kinds = LogHistory.Kind.allCases.filter { !changesModes || $0 != .lock }
         current = (0..<Int.random(in: 1...3, using: &random)).map { _ in
@@ -126,12 +129,6 @@ final class LogDrill {
         guard let node = anyNode() ?? cluster.members.first?.index else { return }
         cluster.governance.propose(
             .setKeyspace(prefix: Self.prefix, Quorums(), mode: .mode(mode)), at: node)
-    }
-
-    private var isInMode: Bool {
-        cluster.members.flatMap { $0.process?.shards ?? [] }.allSatisfy {
-            $0.topology.linearizable.isUsed && $0.topology.linearizable.change == nil
-        }
     }
 
     // MARK: Clients

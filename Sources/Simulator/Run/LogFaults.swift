@@ -1,9 +1,11 @@
 internal import MartletEssentials
 
-/// The faults of a `LogDrill`. Any number may overlap, but only one node's disk is ever restored.
+/// The faults of a `LogDrill`. Any number may overlap, but only one node's disk ever loses data.
 final class LogFaults {
     enum Kind: CaseIterable {
-        case crash, powerLoss, blackout, pause, cut, isolation, oneWay, skew, restore
+        case crash, powerLoss, blackout, pause, cut, isolation, oneWay, skew, restore, corruption
+
+        var losesData: Bool { self == .restore || self == .corruption }
     }
 
     private let cluster: Cluster
@@ -12,6 +14,7 @@ final class LogFaults {
     private var backups: Backups
     private var endings: [(atNs: UInt64, end: () -> Void)] = []
     private let oneIn: Int
+    private var corruptedNode: Int?
 
     init(_ cluster: Cluster, kinds: [Kind], seed: UInt64) {
         (self.cluster, self.kinds, random) = (cluster, kinds, SeededRandom(seed: seed))
@@ -49,6 +52,16 @@ final class LogFaults {
             cluster[node].hiddenSkewMs = Int64.random(in: -5000...5000, using: &random)
         case .restore:
             if let victim = backups.restore(node, mayWipe: false) { later { $0.start(victim) } }
+        case .corruption: corruptRecord(on: corruptedNode ?? node)
+        }
+    }
+
+    private func corruptRecord(on node: Int) {
+        corruptedNode = node
+        guard let key = cluster[node].disk.durableKeys.randomElement(using: &random) else { return }
+        let place = Int.random(in: 0..<1 << 20, using: &random)
+        cluster[node].disk.tamper(key) { record in
+            if let count = record?.count, count > 0 { record?[place % count] ^= 0x10 }
         }
     }
 

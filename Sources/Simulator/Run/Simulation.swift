@@ -61,6 +61,7 @@ final class Simulation {
     private static let lullMs = 3000
     private static let lullSteps = 50
     private static let abortDrillOneIn = 4
+    private static let logScriptOneIn: UInt64 = 10
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
@@ -206,6 +207,11 @@ final class Simulation {
         }
         runApart(in: drill.scene, drill.run)
         logsJudged = drill.judgedCount
+        guard !isBroken, plan.options.seed % Self.logScriptOneIn == 0 else { return }
+        guard let script = try? LogScriptDrill(seed: plan.options.seed) else {
+            return scene.fail(.wellFormedProtocol, "the cluster for log scripts cannot be made")
+        }
+        runApart(in: script.scene, script.run)
     }
 
     /// Runs a drill on its own cluster, whose trace replaces the run's if it finds something.

@@ -98,6 +98,19 @@ extension Coordination {
         }
     }
 
+    /// The key's record is unreadable. Its repair may miss writes that are still in the log, since
+    /// the other replicas may not have applied them yet.
+    mutating func reapplyLog(to key: ObjectKey, _ context: inout ShardContext) {
+        let partition = context.routing.partition(of: key)
+        guard !logs.all.isEmpty,
+            let last = logs.all[partition.index].replica.reapply(PeerKey(key))
+        else { return }
+        logs.activate(partition)
+        if logs.all[partition.index].state?.pending[key] == nil {
+            logs.all[partition.index].state?.pending[key] = (nil, last)
+        }
+    }
+
     /// An entry that was not applied is tried again at the next tick.
     mutating func finish(_ write: LoggedWrite, isApplied: Bool, _ context: inout ShardContext) {
         let partition = context.routing.partition(of: write.key)
