@@ -76,6 +76,7 @@ extension Coordination {
         var hedgeNs = deadlineNs
         for index in 0..<order.count where asked.contains(order[index]) {
             let node = replicas.nodes[order[index]]
+            reads.latencies.noteChosen(node, inPass: context.pass, nowNs: nowNs)
             hedgeNs = min(hedgeNs, nowNs + reads.latencies.noteRequest(to: node, nowNs: nowNs))
             context.send(check, to: node, about: replicas, after: hold)
         }

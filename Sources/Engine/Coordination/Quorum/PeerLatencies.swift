@@ -10,8 +10,8 @@ struct PeerLatencies: Sendable {
 
     /// By node number.
     private var peers: [ReplicaPace] = []
-    /// The time of the last pass that asked each peer, and the peer's cost before that.
-    private var lastPasses: [(atNs: UInt64, cost: UInt64)] = []
+    /// The last pass that chose each peer for a read, and the peer's cost before that.
+    private var lastPasses: [(pass: UInt64, cost: UInt64)] = []
 
     /// Must be called before `node` is asked, when a connection to it opens.
     mutating func add(_ node: NodeNumber) {
@@ -23,12 +23,16 @@ struct PeerLatencies: Sendable {
 
     func slowNs(of node: NodeNumber) -> UInt64 { peers[Int(node.rawValue)].lateNs }
 
+    /// Call before `noteRequest`, unless the request is a hedge or a probe.
+    mutating func noteChosen(_ node: NodeNumber, inPass pass: UInt64, nowNs: UInt64) {
+        let index = Int(node.rawValue)
+        guard lastPasses[index].pass != pass else { return }
+        lastPasses[index] = (pass, peers[index].cost(nowNs: nowNs))
+    }
+
     /// Returns after how many ns the response counts as slow.
     mutating func noteRequest(to node: NodeNumber, nowNs: UInt64) -> UInt64 {
         let index = Int(node.rawValue)
-        if lastPasses[index].atNs != nowNs {
-            lastPasses[index] = (nowNs, peers[index].cost(nowNs: nowNs))
-        }
         peers[index].noteAsked(nowNs: nowNs)
         return peers[index].lateNs
     }
@@ -79,13 +83,10 @@ struct PeerLatencies: Sendable {
             let node = replicas.nodes[place]
             guard context.routing.canReach(node) else { continue }
             let index = Int(node.rawValue)
-            let cost: UInt64
-            if doesFade {
-                cost = peers[index].fadingCost(nowNs: nowNs)
-            } else if lastPasses[index].atNs == nowNs {
+            var cost =
+                doesFade ? peers[index].fadingCost(nowNs: nowNs) : peers[index].cost(nowNs: nowNs)
+            if lastPasses[index].pass == context.pass {
                 (cost, start) = (lastPasses[index].cost, place)
-            } else {
-                cost = peers[index].cost(nowNs: nowNs)
             }
             costs[place] =
                 (context.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
