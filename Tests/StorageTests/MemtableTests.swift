@@ -82,7 +82,8 @@ import Testing
         @Sendable func key(_ number: Int) -> [UInt8] {
             Sample.key((number / 16) &* 0x1E37_79B9_7F4A_7C15) + [UInt8(number * 7 % 16)]
         }
-        let (written, missed) = (Atomic(0), Atomic(0))
+        let written = Atomic(0)
+        let missed = Atomic(0)
         DispatchQueue.concurrentPerform(iterations: 2) { role in
             for number in 0..<count {
                 if role == 0 {

@@ -32,8 +32,8 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
         what = f"{workload.upper()}, pipeline {pipeline}"
         results = runner.alternate(
             [(system, False) for system in systems], [*OPTIONS, "--pipeline", pipeline], workload)
-        costs = [
-            running.ratios(results[0], each, lambda one: one.per_cpu_second) for each in results[1:]]
+        one, *more = results
+        costs = [running.ratios(one, each, lambda result: result.per_cpu_second) for each in more]
         worst = max(cost[0] for cost in costs)
         verdict = report.goal(
             f"{what}: cost with up to {SHARDS[-1]} shards", f"{worst:.2f} ×",

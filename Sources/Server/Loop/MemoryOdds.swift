@@ -2,8 +2,8 @@
 ///
 /// To look costs the loop as much as the read costs a worker, and where the data is many times
 /// larger than the memory it is mostly in vain. Then a worker is asked at once, and a look now and
-/// then tells when that has changed. Only the reads that were looked for fill the block cache, since
-/// most blocks would be evicted unused; they keep indexes, filters and hot blocks in it.
+/// then tells when that has changed. Only the reads that were looked for fill the block cache,
+/// since most blocks would be evicted unused; they keep indexes, filters and hot blocks in it.
 ///
 /// Confined to its loop.
 struct MemoryOdds {
