@@ -155,6 +155,7 @@ class BucketTable final : public MemTableRep {
     Cursor cursor(*this);
     lent_ = &cursor;
     MemTableRep::Get(key, argument, visit);
+    lent_ = nullptr;
   }
 
   Iterator *GetDynamicPrefixIterator(rocksdb::Arena *arena) override {

@@ -1,7 +1,7 @@
 internal import MartletPlatform
 
-/// Gathers a pass's requests and responses for other shards, so that each of them costs one lock
-/// and one wake-up instead of one per message.
+/// Gathers a pass's requests and responses for other shards, so that a shard costs one lock and
+/// one wake-up instead of one per message.
 ///
 /// Messages for one shard keep their order. What is sent straight to its mailbox may overtake them.
 /// Confined to its loop.

@@ -489,6 +489,8 @@ final class Shard {
     }
 
     private func noteWritten(_ number: UInt64) {
+        // Otherwise the intake's effects could overtake those that are about to be released.
+        drainIntake()
         pass.noteWritten(number)
         apply(.written(number))
         while let effect = pass.release() { deliver(effect) }
@@ -503,6 +505,7 @@ final class Shard {
     }
 
     private func noteDurable(_ number: UInt64) {
+        drainIntake()
         pass.noteDurable(number)
         apply(.durable(number))
         while let effect = pass.release() { deliver(effect) }
