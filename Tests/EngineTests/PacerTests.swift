@@ -286,4 +286,12 @@ private struct Foreground {
         load.pass(seconds: 10, commands: 0)
         #expect(load.pacer.lengthened(pauseMs: 100) == 100)
     }
+
+    @Test func `the latency of a finished bulk load does not hide interference`() {
+        var load = Foreground()
+        load.pass(seconds: 30, commands: 2000, quietNs: 30_000_000, isWorking: false)
+        load.pass(seconds: 20, commands: 20, isWorking: false)
+        load.pass(seconds: 10, commands: 20, nsPerByte: 1000)
+        #expect(load.pacer.share < 0.1)
+    }
 }

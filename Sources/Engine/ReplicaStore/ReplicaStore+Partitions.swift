@@ -7,8 +7,11 @@ internal import MartletRecords
 
 /// Partitions that move to or from this node: see `Transfer`.
 extension ReplicaStore {
-    /// Cache slots. A tick's sweep takes 0.1 ms, and a million slots take 2.5 s.
-    private static let sweptPerTick = 4096
+    /// Cache slots, each a miss of the processor's cache. A million take 2.5 s.
+    private static let staleSweptPerTick = 4096
+    /// Fewer for keys that have moved away: they only waste memory, and this sweep lasts as long
+    /// as the rebalance.
+    private static let movedSweptPerTick = 512
 
     /// Prepares for keys that this node gains.
     mutating func gain(
@@ -116,8 +119,12 @@ extension ReplicaStore {
     /// Gradually evicts keys that have moved away or that the disk has lost. Called every tick.
     mutating func sweepMemory(_ context: ShardContext) {
         let partitioning = context.routing.partitioning
-        if !staleEntries.isEmpty { staleEntries.sweep(Self.sweptPerTick, partitioning, &cache) }
+        if !staleEntries.isEmpty {
+            staleEntries.sweep(Self.staleSweptPerTick, partitioning, &cache)
+        }
         guard cache.isSweeping else { return }
-        cache.sweep(Self.sweptPerTick) { !context.routing.holds(partitioning.partition(of: $0)) }
+        cache.sweep(Self.movedSweptPerTick) {
+            !context.routing.holds(partitioning.partition(of: $0))
+        }
     }
 }

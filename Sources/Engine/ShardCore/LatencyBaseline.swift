@@ -1,7 +1,7 @@
 /// The baseline p99 of a foreground latency, and whether the current p99 is well above it.
 ///
 /// The baseline is learnt only while background work is nearly idle, or steady interference would
-/// become the baseline. A much lower p99 is always learnt, slowly.
+/// become the baseline. A much lower p99 is always learnt: slowly, or at once if it lasts.
 ///
 /// A p99 over 100 ms is mostly noise, so the current one covers about a second, with exponential
 /// decay. The baseline is the p99 of a minute's samples: a mean of p99s is unstable when about 1 %
@@ -22,6 +22,9 @@ struct LatencyBaseline: Sendable {
     private static let learntSure: Float = 100
     /// The window while the baseline may still reflect a cold cache or interference.
     private static let memoryUnsure: Float = 16
+    /// After this many intervals in a row at under half the baseline, the load has changed. The
+    /// samples of a bulk load would otherwise hide interference for many minutes.
+    private static let lowIntervalsMax = 20
     /// Smaller increases are ignored.
     private static let riseNsMin: UInt64 = 500_000
 
@@ -33,6 +36,7 @@ struct LatencyBaseline: Sendable {
     private var baseline = LatencyWeights()
     /// Intervals that the usual level was learnt from, up to `memory`.
     private var learnt: Float = 0
+    private var lowIntervals = 0
 
     /// Whether the baseline has enough intervals to outweigh noise and startup.
     var isSure: Bool { learnt >= Self.learntSure }
@@ -63,7 +67,10 @@ struct LatencyBaseline: Sendable {
         guard sampleCount >= Self.samplesMin else { return .idle }
         intervals += 1
         let (baselineNs, recentNs) = (quietNs, recent.p99Ns)
-        if isQuiet || learnt == 0 {
+        lowIntervals = recentNs < baselineNs / 2 ? lowIntervals + 1 : 0
+        if lowIntervals >= Self.lowIntervalsMax {
+            (baseline, learnt, lowIntervals) = (recent, 1, 0)
+        } else if isQuiet || learnt == 0 {
             learnt = min(learnt + 1, Self.memory)
             let memory = isListening && !isSure ? Self.memoryListening : memory
             baseline.approach(recent, by: 1 / min(learnt, memory))
