@@ -18,6 +18,7 @@
 
 #include "blocks.h"
 #include "files.hh"
+#include "table_file.hh"
 
 namespace {
 
@@ -110,6 +111,7 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
   IOStatus Read(uint64_t offset, size_t size, const IOOptions &options, Slice *result,
                 char *scratch, IODebugContext *context) const override {
     IOStatus status = target()->Read(offset, size, options, result, scratch, context);
+    if (status.IsBusy()) return status;
     // A device may fail once, for instance while a path fails over.
     if (!status.ok()) status = target()->Read(offset, size, options, result, scratch, context);
     if (!status.ok()) {
@@ -129,13 +131,6 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
       Noted(BlockError("checksum mismatch", offset, size)).PermitUncheckedError();
     }
     if (result->data() == scratch) AddRestartPoint(scratch, result->size());
-    return IOStatus::OK();
-  }
-
-  // Where this is not supported RocksDB reads ahead itself, and a read would not be one block.
-  IOStatus Prefetch(uint64_t offset, size_t size, const IOOptions &options,
-                    IODebugContext *context) override {
-    target()->Prefetch(offset, size, options, context).PermitUncheckedError();
     return IOStatus::OK();
   }
 
@@ -285,7 +280,7 @@ class GuardedFiles final : public rocksdb::FileSystemWrapper {
  private:
   IOStatus Open(const std::string &path, const rocksdb::FileOptions &options,
                 std::unique_ptr<rocksdb::FSRandomAccessFile> *file, uint64_t *size) {
-    const IOStatus status = target()->NewRandomAccessFile(path, options, file, nullptr);
+    const IOStatus status = martlet::OpenTableFile(path, file);
     return status.ok() ? target()->GetFileSize(path, options.io_options, size, nullptr) : status;
   }
 

@@ -1,13 +1,20 @@
 #include "ingest.h"
 
 #include <cstdint>
+#include <cstring>
 #include <memory>
+#include <string>
 
+#include <rocksdb/file_system.h>
 #include <rocksdb/options.h>
+#include <rocksdb/sst_file_writer.h>
 #include <rocksdb/sst_partitioner.h>
 
 namespace {
 
+using rocksdb::IODebugContext;
+using rocksdb::IOOptions;
+using rocksdb::IOStatus;
 using rocksdb::PartitionerResult;
 using rocksdb::Slice;
 
@@ -48,6 +55,47 @@ class GapCutterFactory final : public rocksdb::SstPartitionerFactory {
   }
 };
 
+class StringFile final : public rocksdb::FSWritableFile {
+ public:
+  explicit StringFile(std::string *bytes) : bytes_(bytes) {}
+
+  using FSWritableFile::Append;
+  IOStatus Append(const Slice &data, const IOOptions &, IODebugContext *) override {
+    bytes_->append(data.data(), data.size());
+    return IOStatus::OK();
+  }
+
+  IOStatus Close(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
+  IOStatus Flush(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
+  IOStatus Sync(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
+
+ private:
+  std::string *const bytes_;
+};
+
+// Whatever file is written goes to one string.
+class StringFiles final : public rocksdb::FileSystemWrapper {
+ public:
+  explicit StringFiles(std::string *bytes)
+      : FileSystemWrapper(rocksdb::FileSystem::Default()), bytes_(bytes) {}
+
+  const char *Name() const override { return "martlet.StringFiles"; }
+
+  IOStatus NewWritableFile(const std::string &, const rocksdb::FileOptions &,
+                           std::unique_ptr<rocksdb::FSWritableFile> *file,
+                           IODebugContext *) override {
+    *file = std::make_unique<StringFile>(bytes_);
+    return IOStatus::OK();
+  }
+
+  IOStatus DeleteFile(const std::string &, const IOOptions &, IODebugContext *) override {
+    return IOStatus::OK();
+  }
+
+ private:
+  std::string *const bytes_;
+};
+
 }  // namespace
 
 // The C API's types are structs of one member, the options (db/c.cc).
@@ -59,4 +107,40 @@ void martlet_options_leave_gaps(void *options) {
 
 void martlet_ingest_options_leave_file(void *options) {
   static_cast<rocksdb::IngestExternalFileOptions *>(options)->write_global_seqno = false;
+}
+
+struct martlet_table_builder {
+  std::string bytes;
+  std::unique_ptr<rocksdb::Env> env =
+      rocksdb::NewCompositeEnv(std::make_shared<StringFiles>(&bytes));
+  std::unique_ptr<rocksdb::SstFileWriter> writer;
+  rocksdb::Status status;
+};
+
+martlet_table_builder_t *martlet_table_builder_create(void *options, size_t capacity) {
+  auto builder = std::make_unique<martlet_table_builder_t>();
+  builder->bytes.reserve(capacity);
+  rocksdb::Options own = *static_cast<rocksdb::Options *>(options);
+  own.env = builder->env.get();
+  builder->writer = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), own, nullptr,
+                                                             /*invalidate_page_cache=*/false);
+  builder->status = builder->writer->Open("(memory)");
+  return builder.release();
+}
+
+void martlet_table_builder_destroy(martlet_table_builder_t *builder) { delete builder; }
+
+void martlet_table_builder_add(martlet_table_builder_t *builder, const char *key, size_t key_size,
+                               const char *value, size_t value_size) {
+  if (builder->status.ok()) {
+    builder->status = builder->writer->Put({key, key_size}, {value, value_size});
+  }
+}
+
+char *martlet_table_builder_finish(martlet_table_builder_t *builder, const char **bytes,
+                                   size_t *size) {
+  if (builder->status.ok()) builder->status = builder->writer->Finish();
+  *bytes = builder->bytes.data();
+  *size = builder->bytes.size();
+  return builder->status.ok() ? nullptr : strdup(builder->status.ToString().c_str());
 }

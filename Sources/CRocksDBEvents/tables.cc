@@ -32,6 +32,25 @@ char *martlet_table_check(const char *path, int is_whole) {
   return Told(status.ok() && is_whole ? reader.VerifyChecksum() : status);
 }
 
+char *martlet_table_check_range(const char *path, const char *start, size_t start_size,
+                                const char *end, size_t end_size) {
+  rocksdb::SstFileReader reader{ReaderOptions()};
+  rocksdb::Status status = reader.Open(path);
+  if (status.ok()) status = reader.VerifyChecksum();
+  if (!status.ok()) return Told(status);
+  const auto properties = reader.GetTableProperties();
+  if (properties->num_deletions + properties->num_merge_operands > 0) {
+    return Told(rocksdb::Status::InvalidArgument("the file has deletions or merge operands"));
+  }
+  const std::unique_ptr<rocksdb::Iterator> records(reader.NewIterator(rocksdb::ReadOptions()));
+  records->SeekToFirst();
+  if (records->Valid() && records->key().compare({start, start_size}) >= 0) {
+    records->SeekToLast();
+    if (records->Valid() && records->key().compare({end, end_size}) < 0) return nullptr;
+  }
+  return Told(rocksdb::Status::InvalidArgument("the file has keys outside the requested range"));
+}
+
 char *martlet_table_forget(const char *directory, void *options, uint64_t number) {
   // `rocksdb_options_t` is a struct of one member, the options (db/c.cc).
   const auto &all = *static_cast<rocksdb::Options *>(options);

@@ -20,6 +20,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let orderedMode = collections
     /// Partition logs: their messages and records, and `Linearizable` in the topology.
     public static let linearizableMode = collections
+    /// Partitions stream as SST files.
+    public static let fileStreaming = collections
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

@@ -5,7 +5,7 @@ public import MartletPlacement
 extension Topology {
     /// Partitions that one node gets, or gives up, at once: enough that none waits for the log, few
     /// enough that each is done soon.
-    private static let transfersPerNodeMax = 64
+    private static let transfersPerNodeMax = 256
 
     /// The partition's way to other replicas, where it is on one.
     public func transfer(of partition: PartitionID) -> Transfer? { transfers.find(partition) }

@@ -25,7 +25,8 @@ extension MaintenanceRequest {
             case .hints: .purge(.hints)
             case .tombstones(_, let tombstones): .purge(.confirm(tombstones))
             case .purge(_, let ms, let tombstones): .purge(.delete(tombstones, watermarkMs: ms))
-            case .records(_, let from): .stream(from: from)
+            case .records(_, let from): .stream(from: from, acceptsFile: false)
+            case .file(_, let from): .stream(from: from, acceptsFile: true)
             }
     }
 
@@ -47,7 +48,8 @@ extension MaintenanceRequest {
             case .purge(.confirm(let tombstones)): .tombstones(position: position, tombstones)
             case .purge(.delete(let tombstones, let ms)):
                 .purge(position: position, watermarkMs: ms, tombstones)
-            case .stream(let from): .records(position: position, from: from)
+            case .stream(let from, acceptsFile: false): .records(position: position, from: from)
+            case .stream(let from, acceptsFile: true): .file(position: position, from: from)
             }
         return .tree(id: id, request)
     }
@@ -60,7 +62,7 @@ extension AntiEntropyResponse {
         case .differing(let indices): self = .differing(indices)
         case .wanted(let indices, let until):
             self = .wanted(indices, until: until.isEmpty ? nil : until)
-        case .timestamp, .records: return nil
+        case .timestamp, .records, .file: return nil
         }
     }
 
@@ -113,14 +115,23 @@ extension WatermarkResponse {
 
 extension StreamResponse {
     public init?(_ message: PeerMessage) {
-        guard case .treeTold(_, .records(let records, let next, let scale)) = message else {
-            return nil
+        guard case .treeTold(_, let response) = message else { return nil }
+        switch response {
+        case .records(let records, let next, let scale):
+            self.init(.records(records), next: next.isEmpty ? nil : next, scale: scale)
+        case .file(let file, let summary, let next, let scale):
+            self.init(.file(file, summary: summary), next: next.isEmpty ? nil : next, scale: scale)
+        case .differing, .wanted, .timestamp: return nil
         }
-        self.init(records: records, next: next.isEmpty ? nil : next, scale: scale)
     }
 
     public func message(id: UInt64) -> PeerMessage {
-        .treeTold(id: id, .records(records, next: next ?? [], scale: scale))
+        switch contents {
+        case .records(let records):
+            .treeTold(id: id, .records(records, next: next ?? [], scale: scale))
+        case .file(let file, let summary):
+            .treeTold(id: id, .file(file, summary: summary, next: next ?? [], scale: scale))
+        }
     }
 }
 

@@ -7,7 +7,7 @@ public enum MaintenanceRequest: Sendable, Equatable {
     /// Asks whether the receiver's purge watermark is later than the sender's.
     case watermark(ownMs: UInt64)
     /// The sender is receiving the partition, and asks for its records from this record key on.
-    case stream(from: [UInt8])
+    case stream(from: [UInt8], acceptsFile: Bool)
 }
 
 /// A response that the codec can send as a peer message.
@@ -86,15 +86,21 @@ public enum WatermarkResponse: MaintenanceResponse, Equatable {
 
 /// A chunk of a partition that is being streamed.
 public struct StreamResponse: MaintenanceResponse, Equatable {
-    /// See `PackedRecords`.
-    public let records: [UInt8]
+    public enum Contents: Sendable, Equatable {
+        /// See `PackedRecords`.
+        case records([UInt8])
+        /// An SST file, and the Merkle leaves and key counts of its records.
+        case file([UInt8], summary: [UInt8])
+    }
+
+    public let contents: Contents
     /// The record key to continue from; nil at the end of the partition.
     public let next: [UInt8]?
     /// The scale of the sender's Merkle tree.
     public let scale: UInt8
 
-    public init(records: [UInt8], next: [UInt8]?, scale: UInt8) {
-        self.records = records
+    public init(_ contents: Contents, next: [UInt8]?, scale: UInt8) {
+        self.contents = contents
         self.next = next
         self.scale = scale
     }

@@ -17,6 +17,7 @@ internal import MartletEssentials
 //    15 keys        first record key and end of the range, u8 `KeyComparison`, u8 scale of
 //                   segments, digests (AntiEntropy owns their format)
 //    16 records     first record key. Only sent during a plan, and so only to builds that know it
+//    17 file        the same, and the response may be an SST file. Needs feature level 3
 //
 // The other kinds belonged to builds that are no longer sent any.
 //
@@ -27,6 +28,7 @@ internal import MartletEssentials
 //     3 timestamp  u64 ms since 1970
 //     4 records    record key to continue from (empty: that was all), u8 scale of the sender's
 //                  tree, records (see `PackedRecords`)
+//     5 file       record key and scale as before, summary (see `StreamTally`), SST file
 
 /// A run of segments of a partition, and a hash of what the sender holds in it.
 public struct TreeNode: Sendable, Equatable {
@@ -93,6 +95,7 @@ public enum TreeRequest: Sendable, Equatable {
     case hints(position: UInt64)
     case watermark(position: UInt64, ms: UInt64)
     case records(position: UInt64, from: [UInt8])
+    case file(position: UInt64, from: [UInt8])
 
     /// A position of the partition.
     public var position: UInt64 {
@@ -100,7 +103,7 @@ public enum TreeRequest: Sendable, Equatable {
         case .sums(let position, _, _, _), .roots(let position, _),
             .keys(let position, _, _, _, _, _), .tombstones(let position, _),
             .purge(let position, _, _), .hints(let position), .watermark(let position, _),
-            .records(let position, _):
+            .records(let position, _), .file(let position, _):
             position
         }
     }
@@ -160,6 +163,10 @@ public enum TreeRequest: Sendable, Equatable {
             bytes.append(16)
             bytes.appendLittleEndian(position)
             bytes.appendSized(from)
+        case .file(let position, let from):
+            bytes.append(17)
+            bytes.appendLittleEndian(position)
+            bytes.appendSized(from)
         }
     }
 
@@ -215,6 +222,9 @@ public enum TreeRequest: Sendable, Equatable {
         case 16:
             self = .records(
                 position: position, from: try reader.readSized(max: TreeResponse.keySizeMax))
+        case 17:
+            self = .file(
+                position: position, from: try reader.readSized(max: TreeResponse.keySizeMax))
         default: throw .invalid("question about a tree")
         }
     }
@@ -244,6 +254,7 @@ public enum TreeResponse: Sendable, Equatable {
     case wanted([UInt16], until: [UInt8])
     case timestamp(ms: UInt64)
     indirect case records([UInt8], next: [UInt8], scale: UInt8)
+    indirect case file([UInt8], summary: [UInt8], next: [UInt8], scale: UInt8)
 
     /// A record key has a position, a length and a kind beside the client's key.
     static let keySizeMax = PeerMessage.keySizeMax + 64
@@ -265,6 +276,12 @@ public enum TreeResponse: Sendable, Equatable {
             bytes.appendSized(next)
             bytes.append(scale)
             bytes.appendSized(records)
+        case .file(let file, let summary, let next, let scale):
+            bytes.append(5)
+            bytes.appendSized(next)
+            bytes.append(scale)
+            bytes.appendSized(summary)
+            bytes.appendSized(file)
         }
     }
 
@@ -279,6 +296,11 @@ public enum TreeResponse: Sendable, Equatable {
             let next = try reader.readSized(max: Self.keySizeMax)
             let scale = try reader.readByte()
             self = .records(try reader.readSized(), next: next, scale: scale)
+        case 5:
+            let next = try reader.readSized(max: Self.keySizeMax)
+            let scale = try reader.readByte()
+            let summary = try reader.readSized()
+            self = .file(try reader.readSized(), summary: summary, next: next, scale: scale)
         default: throw .invalid("answer about a tree")
         }
     }

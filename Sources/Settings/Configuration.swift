@@ -98,6 +98,8 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var overloadDelayMs = 0
     public internal(set) var peerQueueBytesMax = 0
     public internal(set) var backgroundRateMax = 0
+    /// Nil for `auto`: see `idleStreamRate`.
+    public internal(set) var streamRateMax: Int?
     public internal(set) var backgroundRateMin = 0
 
     // Observation.
@@ -176,6 +178,14 @@ extension Configuration {
         return "'memory' is \(size.format(memoryBytes)); with \(size.format(programBytes)) for the "
             + "program that exceeds \(limit) of \(size.format(bytes - bytes % (1 << 20))), so the kernel may "
             + "kill the node: lower 'memory', and leave room for 'client-memory' too"
+    }
+
+    /// Bytes a second at which a node without clients streams partitions.
+    ///
+    /// An operator who has lowered `background-rate-max` wants streams limited too.
+    public var idleStreamRate: Int {
+        let isLowered = backgroundRateMax < 128 << 20
+        return streamRateMax ?? (isLowered ? backgroundRateMax : max(backgroundRateMax, 1 << 30))
     }
 
     /// The number of shards on a machine of `cores` cores.

@@ -30,6 +30,15 @@ extension Setting {
             1.5 times its usual level or more.
             """),
         Setting(
+            .overload, "stream-rate-max", \.streamRateMax, Automatic(ByteSize(1 << 20...16 << 30)),
+            default: "auto", isChangeable: true,
+            "maximum bytes per second of rebalancing without clients",
+            """
+            Limits what a node sends and receives of moving partitions while it has no client
+            load. Under load the background rate applies. 'auto' is 1gb, or 'background-rate-max'
+            if that is above 1gb or below its default.
+            """),
+        Setting(
             .overload, "background-rate-min", \.backgroundRateMin, ByteSize(64 << 10...1 << 30),
             default: "17mb", isChangeable: true,
             "minimum bytes per second of background work",

@@ -138,7 +138,7 @@ extension NodeLoop {
                 let (key, value) = (record.key, record.value)
                 packing.add(key: key.span, value: value.span)
             }
-            result = packing.result(next: found.next)
+            result = packing.result(next: found.next) { $0.bytes }
         case .assemble(var assembling):
             let cells = cluster[index].disk.records.cells
             cells.fill(&assembling)
@@ -147,17 +147,26 @@ extension NodeLoop {
             }
             result = assembling.result(isRead: true)
         case .load(var loading):
-            let records = loading.sift().flatMap(\.records)
-            cluster[index].disk.ingest(records)
-            for key in records.compactMap({ try? RecordKey.parseHead($0.key) }) {
-                cluster.observer?(.loaded(node: index, key))
-            }
-            // Whether or not it is there, nobody may be told.
-            if cluster[index].diskSlowness == 1 || !cluster.random.oneIn(8) {
-                result = loading.result
-            }
+            if ingest(loading.sift().flatMap(\.records)) { result = loading.result }
+        case .loadFile(let loading):
+            guard let records = try? PackedRecords(loading.file).records,
+                records.allSatisfy({
+                    !$0.key.lexicographicallyPrecedes(loading.start)
+                        && $0.key.lexicographicallyPrecedes(loading.end)
+                })
+            else { fatalError("a source has built an invalid file") }
+            if ingest(records) { result = loading.result }
         }
         later { $0.apply(.bulkDone(result)) }
+    }
+
+    /// Returns whether success is reported. A slow disk may report failure although it has them.
+    private func ingest(_ records: [Record]) -> Bool {
+        cluster[index].disk.ingest(records)
+        for key in records.compactMap({ try? RecordKey.parseHead($0.key) }) {
+            cluster.observer?(.loaded(node: index, key))
+        }
+        return cluster[index].diskSlowness == 1 || !cluster.random.oneIn(8)
     }
 
     /// To who waits for it: a request on its own, or one of a client's connection.

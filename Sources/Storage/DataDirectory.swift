@@ -104,17 +104,24 @@ enum DataDirectory {
     ) throws(StorageError) {
         let path = directory + "/" + name
         let draft = path + ".new"
-        let descriptor = unsafe open(draft, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw .io(reason: failure("open", draft)) }
-        defer { _ = close(descriptor) }
-        let bytes = Array(text.utf8)
-        let count = unsafe bytes.withUnsafeBytes { bytes in
-            unsafe pwrite(descriptor, bytes.baseAddress, bytes.count, 0)
-        }
-        guard count == bytes.count, fsync(descriptor) == 0 else {
-            throw .io(reason: failure("write", draft))
-        }
+        try write(Array(text.utf8), to: draft)
         try move(draft, to: path)
+    }
+
+    /// Creates or truncates a file, and syncs its contents.
+    static func write(_ bytes: [UInt8], to path: String) throws(StorageError) {
+        let descriptor = unsafe open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw .io(reason: failure("open", path)) }
+        defer { _ = close(descriptor) }
+        var done = 0
+        while done < bytes.count {
+            let count = unsafe bytes[done...].withUnsafeBytes { rest in
+                unsafe pwrite(descriptor, rest.baseAddress, rest.count, off_t(done))
+            }
+            guard count > 0 else { throw .io(reason: failure("write", path)) }
+            done += count
+        }
+        guard fsync(descriptor) == 0 else { throw .io(reason: failure("write", path)) }
     }
 
     /// Durable when this returns.

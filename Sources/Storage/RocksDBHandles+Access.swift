@@ -1,23 +1,15 @@
 internal import MartletCRocksDB
+internal import MartletCRocksDBEvents
 internal import MartletRecords
 
 extension RocksDBHandles {
     func read(
-        _ key: [UInt8], from family: Family, mayBlock: Bool
-    ) throws(StorageError) -> ReadResult {
-        unsafe try read(
-            key, from: family, mayBlock ? readFromAll : readFromMemory, mayBlock: mayBlock)
-    }
-
-    func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
-        unsafe try read(key, from: family, readWithoutCaching, mayBlock: true)
-    }
-
-    @inline(__always)
-    private func read(
-        _ key: [UInt8], from family: Family, _ options: OpaquePointer, mayBlock: Bool
+        _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool = true
     ) throws(StorageError) -> ReadResult {
         Self.stopCounting()
+        let readsFiles = mayBlock || martlet_nowait_begin()
+        let options =
+            unsafe readsFiles ? (fillsCache ? readFromAll : readWithoutCaching) : readFromMemory
         var status: StatusPointer = nil
         // Pinned: the value is copied once, from the block or memtable into the array.
         let slice = unsafe key.withUnsafeBytes { key in
@@ -25,12 +17,16 @@ extension RocksDBHandles {
                 database, options, pointer(family),
                 key.baseAddress?.assumingMemoryBound(to: CChar.self), key.count, &status)
         }
-        guard let slice = unsafe slice else {
-            guard let status = unsafe RocksDBStatus(taking: status) else { return .absent }
+        defer { unsafe rocksdb_pinnableslice_destroy(slice) }
+        if !mayBlock, martlet_nowait_end() {
+            unsafe rocksdb_free(status)
+            return .notInMemory
+        }
+        if let status = unsafe RocksDBStatus(taking: status) {
             if status.kind == .incomplete, !mayBlock { return .notInMemory }
             throw status.error
         }
-        defer { unsafe rocksdb_pinnableslice_destroy(slice) }
+        guard unsafe slice != nil else { return .absent }
         var count = 0
         guard let start = unsafe rocksdb_pinnableslice_value(slice, &count), count > 0 else {
             // Where a read may not open a table that is closed, RocksDB takes every key for found
@@ -42,7 +38,7 @@ extension RocksDBHandles {
 
     /// Whether `value` is the key's current value. Leaves the block cache alone.
     func holds(_ value: [UInt8], at key: [UInt8], in family: Family) throws(StorageError) -> Bool {
-        try readOnce(key, from: family) == .found(value)
+        try read(key, from: family, mayBlock: true, fillsCache: false) == .found(value)
     }
 
     func write(

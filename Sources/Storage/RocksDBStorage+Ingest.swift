@@ -12,16 +12,46 @@ extension RocksDBStorage {
     private static let mergeWaitMsMax: UInt32 = 30_000
     private static let mergeLookMs: UInt32 = 20
 
+    public func buildTable(
+        _ chunks: [PackedRecords], for family: Family
+    ) throws(StorageError) -> [UInt8] {
+        checkOpen()
+        RocksDBHandles.stopCounting()
+        let all = unsafe RocksDBOptions(options, cache: handles.cache)
+        let size = chunks.reduce(0) { $0 + $1.bytes.count }
+        let builder = unsafe martlet_table_builder_create(
+            UnsafeMutableRawPointer(all.families[family.index]), size + size / 8)
+        defer { unsafe martlet_table_builder_destroy(builder) }
+        var cpu = CPUYield()
+        for chunk in chunks {
+            unsafe chunk.bytes.withUnsafeBytes { bytes in
+                guard let start = unsafe bytes.assumingMemoryBound(to: CChar.self).baseAddress
+                else { return }
+                for place in chunk.places {
+                    cpu.step()
+                    unsafe martlet_table_builder_add(
+                        builder, start + place.key.lowerBound, place.key.count,
+                        start + place.value.lowerBound, place.value.count)
+                }
+            }
+        }
+        var start: UnsafePointer<CChar>? = nil
+        var count = 0
+        let status = unsafe martlet_table_builder_finish(builder, &start, &count)
+        if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
+        return unsafe [UInt8](UnsafeRawBufferPointer(start: start, count: count))
+    }
+
     public func prepareIngest(
-        _ chunks: [PackedRecords], into family: Family
+        table: [UInt8], within keys: (start: [UInt8], end: [UInt8])?, into family: Family
     ) throws(StorageError) -> Ingest {
         checkOpen()
-        guard chunks.contains(where: { $0.count > 0 }) else { return {} }
         guard try checkSpace() == .ample else { throw noRoom }
         let number = Self.lastDraft.add(1, ordering: .relaxed).newValue
         let path = "\(options.directory)/\(number)\(Self.draftSuffix)"
         do {
-            try writeTable(chunks, family, to: path)
+            try DataDirectory.write(table, to: path)
+            if let keys { try Self.check(path, from: keys.start, to: keys.end) }
         } catch {
             // One that is left goes with the next start.
             try? DataDirectory.remove(path)
@@ -58,32 +88,16 @@ extension RocksDBStorage {
             reason: "too many SST files in \(options.directory) are waiting for compaction")
     }
 
-    private func writeTable(
-        _ chunks: [PackedRecords], _ family: Family, to path: String
+    private static func check(
+        _ path: String, from start: [UInt8], to end: [UInt8]
     ) throws(StorageError) {
-        RocksDBHandles.stopCounting()
-        let all = unsafe RocksDBOptions(options, cache: handles.cache)
-        let environment = unsafe rocksdb_envoptions_create()
-        defer { unsafe rocksdb_envoptions_destroy(environment) }
-        let writer = unsafe rocksdb_sstfilewriter_create(environment, all.families[family.index])
-        defer { unsafe rocksdb_sstfilewriter_destroy(writer) }
-        var status: StatusPointer = nil
-        unsafe rocksdb_sstfilewriter_open(writer, path, &status)
-        var cpu = CPUYield()
-        for chunk in chunks {
-            unsafe chunk.bytes.withUnsafeBytes { bytes in
-                guard let start = unsafe bytes.assumingMemoryBound(to: CChar.self).baseAddress
-                else { return }
-                for place in chunk.places where unsafe status == nil {
-                    cpu.step()
-                    unsafe rocksdb_sstfilewriter_put(
-                        writer, start + place.key.lowerBound, place.key.count,
-                        start + place.value.lowerBound, place.value.count, &status)
-                }
-            }
-        }
-        if unsafe status == nil { unsafe rocksdb_sstfilewriter_finish(writer, &status) }
-        if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
+        let (start, end) = (
+            start.map(CChar.init(truncatingIfNeeded:)), end.map(CChar.init(truncatingIfNeeded:))
+        )
+        let status = unsafe martlet_table_check_range(path, start, start.count, end, end.count)
+        guard let status = unsafe RocksDBStatus(taking: status) else { return }
+        // Not `.corrupt`, which would blame this node's data.
+        throw .refused(reason: "a streamed SST file is invalid: \(status.text)")
     }
 
     /// Writes to the database wait while its list of tables is synced.

@@ -193,21 +193,11 @@ public final class RocksDBStorage: StorageEngine {
     }
 
     public func read(
-        _ key: [UInt8], from family: Family, mayBlock: Bool
+        _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool
     ) throws(StorageError) -> ReadResult {
         checkOpen()
         do throws(StorageError) {
-            return try handles.read(key, from: family, mayBlock: mayBlock)
-        } catch {
-            suspectTable(of: error.reason)
-            throw error
-        }
-    }
-
-    public func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
-        checkOpen()
-        do throws(StorageError) {
-            return try handles.readOnce(key, from: family)
+            return try handles.read(key, from: family, mayBlock: mayBlock, fillsCache: fillsCache)
         } catch {
             suspectTable(of: error.reason)
             throw error

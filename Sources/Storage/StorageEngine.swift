@@ -12,15 +12,13 @@ public import MartletRecords
 public protocol StorageEngine: AnyObject, Sendable {
     /// Returns the value of `key`.
     ///
-    /// With `mayBlock: false` only memory is asked, so that a loop may call it; where the answer
-    /// would need the disk, it is `.notInMemory`. A read with `mayBlock: true`, made off the loop,
-    /// brings the block into memory, and the loop's next try succeeds.
+    /// With `mayBlock: false` only memory is asked, including the kernel's page cache, so that a
+    /// loop may call it; where the answer would need the disk, it is `.notInMemory`.
+    ///
+    /// - Parameter fillsCache: whether the blocks that it reads enter the block cache.
     func read(
-        _ key: [UInt8], from family: Family, mayBlock: Bool
+        _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool
     ) throws(StorageError) -> ReadResult
-
-    /// A blocking `read` that adds nothing to the block cache.
-    func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult
 
     /// Applies `batch`, whole or not at all. It survives the end of the process when this returns,
     /// and a power failure after the next `sync`.
@@ -31,12 +29,19 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// An error is final: the engine may no longer be trusted to write, and the process should end.
     func write(_ batch: borrowing WriteBatch, mayStall: Bool) throws(StorageError) -> WriteResult
 
-    /// Makes a table file of records, and returns what puts it in, past the log and the memtables.
-    /// Blocks, and keeps nobody else waiting.
+    /// The bytes of an SST file with these records, which any node can ingest. Never on a loop.
     ///
-    /// - Parameter chunks: their keys ascend, from the first of the first to the last of the last.
-    func prepareIngest(_ chunks: [PackedRecords], into family: Family) throws(StorageError)
-        -> Ingest
+    /// - Parameter chunks: at least one record. The keys ascend over all chunks.
+    func buildTable(_ chunks: [PackedRecords], for family: Family) throws(StorageError) -> [UInt8]
+
+    /// Writes the result of `buildTable` to disk, and returns the step that ingests it, bypassing
+    /// the WAL and the memtables. Blocks, but delays no other operation.
+    ///
+    /// - Parameter keys: for a file from another node, which is refused if it is corrupt or has a
+    ///   key outside `start..<end`.
+    func prepareIngest(
+        table: [UInt8], within keys: (start: [UInt8], end: [UInt8])?, into family: Family
+    ) throws(StorageError) -> Ingest
 
     /// Makes everything durable that was written before the call. Blocks for an fsync.
     ///
@@ -141,6 +146,20 @@ public protocol StorageEngine: AnyObject, Sendable {
 }
 
 extension StorageEngine {
+    public func read(
+        _ key: [UInt8], from family: Family, mayBlock: Bool
+    ) throws(StorageError) -> ReadResult {
+        try read(key, from: family, mayBlock: mayBlock, fillsCache: true)
+    }
+
+    /// Builds an SST file of the records, if there are any, and prepares its ingestion.
+    public func prepareIngest(
+        _ chunks: [PackedRecords], into family: Family
+    ) throws(StorageError) -> Ingest {
+        guard chunks.contains(where: { $0.count > 0 }) else { return {} }
+        return try prepareIngest(table: buildTable(chunks, for: family), within: nil, into: family)
+    }
+
     /// Writes what cannot be put off: waits through stalls, and a full disk is an error.
     package func writeOrThrow(_ batch: borrowing WriteBatch) throws(StorageError) {
         guard try write(batch, mayStall: true) == .written else {

@@ -38,6 +38,22 @@ extension ClusterScenarios.JoinScenarios {
         #expect(try nodes[0].call("GET", "key") == .bulk("1"))
     }
 
+    @Test func `an idle cluster fills a node with SST files, which survive a crash`() throws {
+        let cluster = try Cluster(nodes: 1)
+        let ballast = try Ballast(bytes: 4 << 20, at: cluster[0])
+        // A shard is idle after a whole second without commands.
+        usleep(2_200_000)
+        let late = try cluster.add()
+        try cluster.waitForRest()
+        #expect(try cluster[0].metric("martlet_moves_files_streamed_total") > 0)
+        #expect(try cluster[0].metric("martlet_anti_entropy_bytes_repaired_total") == 0)
+        late.kill()
+        try late.start()
+        try cluster.waitUntilReady()
+        #expect(try ballast.missing(at: late) == [])
+        #expect(try late.metric("martlet_read_repairs_total") == 0)
+    }
+
     @Test func `a node joins a cluster that holds data, and gets its share of it`() throws {
         let cluster = try Cluster(nodes: 3)
         let keys = (0..<200).map { "key:\($0)" }

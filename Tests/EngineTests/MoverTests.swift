@@ -14,8 +14,11 @@ import Testing
     private let keys = (0..<150).flatMap { ["few:\($0)", "usual:\($0)"] }
     private let cluster: Cluster
 
-    init() throws {
+    init() throws { try self.init(level: .initial) }
+
+    private init(level: FeatureLevel) throws {
         var options = Cluster.Options()
+        options.featureLevel = level
         (options.nodes, options.shards, options.comparesTrees) = (4, 2, true)
         cluster = try Cluster(options)
         cluster.weather.messageMs = 2
@@ -50,11 +53,15 @@ import Testing
         return shards.reduce(0) { $0 + Int($1.plane.counters[keyPath: counter]) }
     }
 
-    @Test func `each key of a new replica comes once, and in bulk`() throws {
-        try carryOut(.replicate(n: 4))
-        #expect(copies("") == [4])
-        #expect(total(\.keysStreamed) == keys.count)
-        #expect(total(\.keysRepaired) == 0)
+    @Test(arguments: [FeatureLevel.initial, .fileStreaming])
+    func `each key of a new replica comes once, and in bulk`(level: FeatureLevel) throws {
+        let test = try Self(level: level)
+        test.cluster.wait(ms: 3000)
+        try test.carryOut(.replicate(n: 4))
+        #expect(test.copies("") == [4])
+        #expect(test.total(\.keysStreamed) == keys.count)
+        #expect(test.total(\.keysRepaired) == 0)
+        #expect((test.total(\.filesStreamed) > 0) == (level == .fileStreaming))
     }
 
     @Test func `a node gets nothing to serve while its clock is wrong`() throws {

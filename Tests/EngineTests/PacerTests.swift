@@ -294,4 +294,13 @@ private struct Foreground {
         load.pass(seconds: 10, commands: 20, nsPerByte: 1000)
         #expect(load.pacer.share < 0.1)
     }
+
+    @Test(arguments: [0, 20])
+    func `only an idle shard sends files, if its rate allows`(commands: Int) {
+        var load = Foreground()
+        load.pass(seconds: 3, commands: commands)
+        #expect(load.pacer.allowsFile(of: 4 << 20) == (commands == 0))
+        load.pacer.settings.streamRateMax = 1 << 20
+        #expect(!load.pacer.allowsFile(of: 4 << 20))
+    }
 }

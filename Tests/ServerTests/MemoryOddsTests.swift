@@ -20,4 +20,9 @@ import Testing
         _ = looks(&odds, of: 2000, isFound: true)
         #expect(looks(&odds, of: 100, isFound: true) == 100)
     }
+
+    @Test func `one read in eight adds its blocks to the cache`() {
+        var odds = MemoryOdds()
+        #expect((0..<800).count { _ in odds.admitsBlocks() } == 100)
+    }
 }

@@ -76,4 +76,19 @@ import Testing
         #expect([1, 2, 8, 64].map(configuration.shardCount) == [1, 1, 4, 16])
         #expect([1, 2, 8, 64].map(configuration.backgroundThreadCount) == [2, 2, 4, 8])
     }
+
+    @Test(arguments: [
+        (nil, "auto", 1 << 30), ("127mb", "auto", 127 << 20), ("2gb", "auto", 2 << 30),
+        (nil, "5mb", 5 << 20), ("20mb", "3gb", 3 << 30),
+    ])
+    func `idle streams follow a lowered background rate`(
+        background: String?, stream: String, rate: Int
+    ) throws {
+        var configuration = Configuration()
+        if let background {
+            try Setting.find("background-rate-max").set([background], in: &configuration)
+        }
+        try Setting.find("stream-rate-max").set([stream], in: &configuration)
+        #expect(configuration.idleStreamRate == rate)
+    }
 }

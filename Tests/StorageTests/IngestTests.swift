@@ -78,4 +78,33 @@ import Testing
         #expect(found == .found(Sample.value(number)))
         #expect(try scratch.files(RocksDBStorage.draftSuffix) == [])
     }
+
+    @Test func `a corrupt file from another node is refused and removed`() throws {
+        let scratch = try Scratch()
+        let storage = try scratch.open()
+        defer { storage.close() }
+        var records = PackedRecords()
+        for number in 0..<200 {
+            let (key, value) = (Sample.key(number), Sample.value(number))
+            records.append(key: key.span, value: value.span)
+        }
+        let file = try storage.buildTable([records], for: .objects)
+        func flipped(at offset: Int) -> [UInt8] {
+            var bytes = file
+            bytes[offset] ^= 0x10
+            return bytes
+        }
+        let corrupt = [
+            [], Array(file.dropLast()), Array(file.dropFirst()), flipped(at: 0),
+            flipped(at: file.count / 2), flipped(at: file.count - 51), flipped(at: file.count - 1),
+        ]
+        for bytes in corrupt {
+            let error = try failure {
+                try storage.prepareIngest(table: bytes, within: ([], [0xFF]), into: .objects)()
+            }
+            #expect(error.name == "refused" && !error.isDamage)
+        }
+        #expect(try scratch.files(RocksDBStorage.draftSuffix) == [])
+        #expect(try storage.countKeys() == 0)
+    }
 }

@@ -63,7 +63,10 @@ import Testing
         }
         for isFlushed in [false, true] {
             if isFlushed { try storage.flush() }
-            #expect(try model.allSatisfy { try storage.readOnce($0.key, from: family) == $0.value })
+            #expect(
+                try model.allSatisfy {
+                    try storage.read($0.key, from: family, mayBlock: true) == $0.value
+                })
             #expect(try scan(storage, family, from: [], count: .max) == live)
             for _ in 0..<200 {
                 let start = Self.draw(after: prefix, &random)
@@ -100,18 +103,5 @@ import Testing
         let missedCount = missed.load(ordering: .relaxed)
         #expect(missedCount == 0)
         #expect(try storage.countKeys() == count)
-    }
-
-    @Test func `a read for once leaves the block cache alone`() throws {
-        let scratch = try Scratch()
-        let storage = try scratch.open()
-        defer { storage.close() }
-        try storage.put(0..<1000)
-        try storage.flush()
-        let (key, found) = (Sample.key(500), ReadResult.found(Sample.value(500)))
-        #expect(try storage.readOnce(key, from: .objects) == found)
-        #expect(try storage.read(key, from: .objects, mayBlock: false) == .notInMemory)
-        #expect(try storage.read(key, from: .objects, mayBlock: true) == found)
-        #expect(try storage.read(key, from: .objects, mayBlock: false) == found)
     }
 }

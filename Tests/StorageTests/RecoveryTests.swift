@@ -124,20 +124,6 @@ import Testing
         #expect(throws: StorageError.self) { try scratch.open() }
     }
 
-    @Test func `reads of tables ask the disk once`() throws {
-        let scratch = try Scratch()
-        _ = try makeTables(scratch)
-        let storage = try scratch.open()
-        defer { storage.close() }
-        let key = Sample.key(700)
-        let value = ReadResult.found(Sample.value(700))
-        #expect(try storage.read(key, from: .objects, mayBlock: false) == .notInMemory)
-        #expect(try storage.read(key, from: .objects, mayBlock: true) == value)
-        #expect(try storage.read(key, from: .objects, mayBlock: false) == value)
-        #expect(storage.statistics.blockCacheBytes > 0)
-        #expect(storage.statistics.tableFilesBytes > 100_000)
-    }
-
     /// RocksDB says so of every key that may be in a table which it has closed.
     @Test func `a value that memory gives as empty is asked of the disk`() throws {
         let scratch = try Scratch()

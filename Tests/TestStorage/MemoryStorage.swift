@@ -95,20 +95,16 @@ public final class MemoryStorage: StorageEngine {
     }
 
     public func read(
-        _ key: [UInt8], from family: Family, mayBlock: Bool
+        _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool
     ) throws(StorageError) -> ReadResult {
         try withState { state throws(StorageError) in
             if state.isCold {
                 let cacheKey = Self.cacheKey(key, family)
-                if mayBlock { state.warm.insert(cacheKey) }
-                guard state.warm.contains(cacheKey) else { return .notInMemory }
+                if mayBlock, fillsCache { state.warm.insert(cacheKey) }
+                guard mayBlock || state.warm.contains(cacheKey) else { return .notInMemory }
             }
             return state.current[family.index][key].map(ReadResult.found) ?? .absent
         }
-    }
-
-    public func readOnce(_ key: [UInt8], from family: Family) throws(StorageError) -> ReadResult {
-        try withState { $0.current[family.index][key].map(ReadResult.found) ?? .absent }
     }
 
     public func write(
@@ -134,10 +130,24 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
-    public func prepareIngest(_ chunks: [PackedRecords], into family: Family) -> Ingest {
-        { () throws(StorageError) in
+    public func buildTable(_ chunks: [PackedRecords], for family: Family) -> [UInt8] {
+        chunks.flatMap(\.bytes)
+    }
+
+    public func prepareIngest(
+        table: [UInt8], within keys: (start: [UInt8], end: [UInt8])?, into family: Family
+    ) throws(StorageError) -> Ingest {
+        func isInRange(_ record: Record) -> Bool {
+            guard let keys else { return true }
+            return !record.key.lexicographicallyPrecedes(keys.start)
+                && record.key.lexicographicallyPrecedes(keys.end)
+        }
+        guard let records = try? PackedRecords(table).records, records.allSatisfy(isInRange) else {
+            throw .refused(reason: "a streamed SST file is invalid")
+        }
+        return { () throws(StorageError) in
             var batch = WriteBatch()
-            for record in chunks.flatMap(\.records) {
+            for record in records {
                 batch.put(record.key, record.value, in: family)
             }
             try self.writeOrThrow(batch)

@@ -5,10 +5,12 @@
 // - The footer is validated. It has no checksum, and RocksDB allocates whatever size it states.
 // - A thread can watch its own reads. RocksDB 7.8 iterators lose the error of a block in some cases
 //   (stepping into the next file of a level, skipping a deleted range) and go on without that level.
+// - A thread can restrict its reads to the kernel's page cache, so that it never waits for the disk.
 
 #ifndef MARTLET_ROCKSDB_FILES_H
 #define MARTLET_ROCKSDB_FILES_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -25,6 +27,14 @@ void martlet_watch_begin(void);
 
 // The first failure since `martlet_watch_begin`, to be freed with `free`; NULL if there was none.
 char *martlet_watch_end(void);
+
+// Until `martlet_nowait_end`, this thread reads SST files only from the page cache, and opens none.
+// Returns false, and changes nothing, while a read might have to wait for a table that another
+// thread is opening.
+bool martlet_nowait_begin(void);
+
+// Whether a read was refused since `martlet_nowait_begin`. If so, ignore the operation's result.
+bool martlet_nowait_end(void);
 
 // From now on, if the disk fails to read this block (`size` includes its trailer), an empty block
 // is returned instead. Ends when the file is deleted or its directory is forgotten.

@@ -1,7 +1,9 @@
-// What RocksDB's C API cannot say about taking over a table file.
+// Building SST files and ingesting them: what RocksDB's C API has no calls for.
 
 #ifndef MARTLET_INGEST_H
 #define MARTLET_INGEST_H
+
+#include <stddef.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -15,6 +17,21 @@ void martlet_options_leave_gaps(void *options);
 // `options` is a rocksdb_ingestexternalfileoptions_t. The file is taken as it is: its sequence
 // number stands in the manifest only, and is not written into it, past its checksums.
 void martlet_ingest_options_leave_file(void *options);
+
+// Builds an SST file in memory.
+typedef struct martlet_table_builder martlet_table_builder_t;
+
+// `options` is a rocksdb_options_t, and `capacity` the expected size of the file.
+martlet_table_builder_t *martlet_table_builder_create(void *options, size_t capacity);
+void martlet_table_builder_destroy(martlet_table_builder_t *builder);
+
+// Keys must ascend. `martlet_table_builder_finish` reports any error.
+void martlet_table_builder_add(martlet_table_builder_t *builder, const char *key, size_t key_size,
+                               const char *value, size_t value_size);
+
+// Returns an error to be freed with `free`, or NULL. The bytes live as long as the builder.
+char *martlet_table_builder_finish(martlet_table_builder_t *builder, const char **bytes,
+                                   size_t *size);
 
 #ifdef __cplusplus
 }

@@ -16,6 +16,10 @@ extern "C" {
 // Opens the table, and with `is_whole` reads all of it.
 char *martlet_table_check(const char *path, int is_whole);
 
+// Reads the whole table, and checks that it has only values, with keys from `start` up to `end`.
+char *martlet_table_check_range(const char *path, const char *start, size_t start_size,
+                                const char *end, size_t end_size);
+
 // Takes the table out of the list of those that the database in `directory` consists of. It need
 // not exist. `options` is a rocksdb_options_t.
 char *martlet_table_forget(const char *directory, void *options, uint64_t number);

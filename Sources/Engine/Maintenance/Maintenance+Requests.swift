@@ -79,8 +79,9 @@ extension Maintenance {
             tombstoneGC.serve(request, of: partition, requester, inFlight, &store, &context)
         case .watermark(let ms):
             verification.serve(watermarkMs: ms, of: partition, requester, store.trees, &context)
-        case .stream(let start):
-            rebalance.serve(streamFrom: start, requester, store.trees, &context)
+        case .stream(let start, let acceptsFile):
+            rebalance.serve(
+                streamFrom: start, acceptsFile: acceptsFile, requester, store.trees, &context)
         }
     }
 

@@ -16,8 +16,11 @@ public struct Pacer: Sendable {
         public var rateMax: Int
         /// The rate guaranteed under load.
         public var rateMin: Int
+        /// Replaces `rateMax` for the streams of an idle shard, which run off the loop.
+        public var streamRateMax: Int
 
-        public init(rateMax: Int = 64 << 20, rateMin: Int = 1 << 20) {
+        public init(rateMax: Int = 64 << 20, rateMin: Int = 1 << 20, streamRateMax: Int? = nil) {
+            self.streamRateMax = streamRateMax ?? rateMax
             self.rateMax = rateMax
             self.rateMin = rateMin
         }
@@ -238,13 +241,17 @@ public struct Pacer: Sendable {
     /// Pass times do not show a stream's CPU and disk use. If all clients are at other nodes, their
     /// p99 is unknown, so streams run at the minimum rate.
     private var streamRate: Int {
-        isIdle ? settings.rateMax : hasFewCommands ? settings.rateMin : rate
+        isIdle ? settings.streamRateMax : hasFewCommands ? settings.rateMin : rate
     }
 
     /// The size of a streamed chunk: about 30 ms of the rate.
     var chunkBytes: Int {
         min(max(streamRate / (isIdle ? 32 : 128), 4 << 10), 512 << 10)
     }
+
+    /// Whether a chunk may be an SST file of this size: on an idle shard, if the rate allows eight
+    /// a second.
+    func allowsFile(of bytes: Int) -> Bool { isIdle && bytes <= settings.streamRateMax / 8 }
 
     /// Stretches a pause of unmetered work according to the level, at most sixteenfold.
     public func lengthened(pauseMs: UInt64) -> UInt64 {

@@ -87,6 +87,7 @@ public struct ShardCounters: Sendable, Equatable {
     /// Sent in bulk to new replicas.
     public var keysStreamed: UInt64 = 0
     public var bytesStreamed: UInt64 = 0
+    public var filesStreamed: UInt64 = 0
     /// Records deleted here because their keyspace has fewer replicas now.
     public var keysCleanedUp: UInt64 = 0
     public var tombstonesPurged: UInt64 = 0

@@ -49,7 +49,8 @@ public struct ShardSettings: Sendable {
     /// Records per scan of a recount.
     package var countedMax = 256
     /// The approximate size of an ingested SST file; 0 moves partitions by anti-entropy alone.
-    package var streamBytes = 4 << 20
+    /// Under the allocator's `mmap` threshold, so that buffers are reused without page faults.
+    package var streamBytes = 3 << 20
     /// The minimum tombstone age. It must exceed the lifetime of any request or message.
     public var purgeRestNs: UInt64 = 60_000_000_000
     /// Whether commands wait for the members' epochs after a start or a stall.

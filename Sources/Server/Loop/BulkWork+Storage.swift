@@ -16,8 +16,11 @@ extension BulkWork {
                     packing.add(key: $0, value: $1)
                     return true
                 }
-                guard case .more(let next) = ending else { return done(packing.result(next: nil)) }
-                done(packing.result(next: next))
+                let next: [UInt8]? = if case .more(let next) = ending { next } else { nil }
+                let result = try packing.result(next: next) { records throws(StorageError) in
+                    try storage.buildTable([records], for: .objects)
+                }
+                done(result)
             case .assemble(var assembling):
                 do throws(StorageError) {
                     try assembling.read(from: storage)
@@ -28,22 +31,33 @@ extension BulkWork {
                 }
             case .load(var loading):
                 let ingest = try storage.prepareIngest(loading.sift(), into: .objects)
-                let (result, failure) = (loading.result, failure)
-                let finish: @Sendable () -> Void = {
-                    do throws(StorageError) {
-                        try ingest()
-                        done(result)
-                    } catch {
-                        Self.tell(error, services)
-                        done(failure)
-                    }
-                }
-                if !services.ingestWorker.submit(finish) { finish() }
+                submit(ingest, loading.result, services, done: done)
+            case .loadFile(let loading):
+                let ingest = try storage.prepareIngest(
+                    table: loading.file, within: (loading.start, loading.end), into: .objects)
+                submit(ingest, loading.result, services, done: done)
             }
         } catch {
             Self.tell(error, services)
             done(failure)
         }
+    }
+
+    private func submit(
+        _ ingest: @escaping Ingest, _ result: BulkResult, _ services: NodeServices,
+        done: @escaping @Sendable (BulkResult) -> Void
+    ) {
+        let failure = failure
+        let finish: @Sendable () -> Void = {
+            do throws(StorageError) {
+                try ingest()
+                done(result)
+            } catch {
+                Self.tell(error, services)
+                done(failure)
+            }
+        }
+        if !services.ingestWorker.submit(finish) { finish() }
     }
 
     private static func tell(_ error: StorageError, _ services: NodeServices) {

@@ -10,16 +10,25 @@ struct MemoryOdds {
     /// Of 65,536: the moving average over some 64 looks.
     private var found = 65_536
     private var skipped = 0
+    private var looks: UInt = 0
 
     /// Below this share of records that are found, looking costs more than it saves.
     private static let foundMin = 65_536 / 4
     private static let skippedMax = 15
+    private static let looksPerAdmission: UInt = 8
 
     /// Whether to look; if so, `note` follows.
     mutating func isWorthIt() -> Bool {
         guard found < Self.foundMin, skipped < Self.skippedMax else { return true }
         skipped += 1
         return false
+    }
+
+    /// Whether this read adds its blocks to the block cache. An eviction costs about as much as
+    /// rereading a block from the page cache, so only a sample is admitted: mostly hot blocks.
+    mutating func admitsBlocks() -> Bool {
+        looks &+= 1
+        return looks % Self.looksPerAdmission == 0
     }
 
     mutating func note(isFound: Bool) {

@@ -10,16 +10,14 @@ internal import MartletStorage
 enum RecordReading {
     /// The values of `keys`; nil when only the disk knows and the read may not block.
     static func read(
-        _ keys: InlineFirst<[UInt8]>, from family: Family, mayBlock: Bool, fillsCache: Bool = true,
+        _ keys: InlineFirst<[UInt8]>, from family: Family, mayBlock: Bool, fillsCache: Bool,
         _ services: NodeServices
     ) -> ReadOutcome? {
         var values = InlineFirst<[UInt8]?>()
         do throws(StorageError) {
             for key in keys {
-                let result =
-                    try fillsCache
-                    ? services.storage.read(key, from: family, mayBlock: mayBlock)
-                    : services.storage.readOnce(key, from: family)
+                let result = try services.storage.read(
+                    key, from: family, mayBlock: mayBlock, fillsCache: fillsCache)
                 switch result {
                 case .found(let value): values.append(value)
                 case .absent: values.append(nil)

@@ -10,7 +10,9 @@ extension Shard {
     ) {
         let isCacheUseful = memoryOdds.isWorthIt()
         if isCacheUseful {
-            let found = RecordReading.read(keys, from: token.family, mayBlock: false, services)
+            let found = RecordReading.read(
+                keys, from: token.family, mayBlock: false, fillsCache: memoryOdds.admitsBlocks(),
+                services)
             memoryOdds.note(isFound: found != nil)
             if let found { return apply(.read(token, found)) }
         }

@@ -119,7 +119,8 @@ final class Shard {
         dataPlane.admission.waitNsMax = UInt64(configuration.overloadDelayMs) * 1_000_000
         dataPlane.pacer.settings = Pacer.Settings(
             rateMax: configuration.backgroundRateMax / services.shardCount,
-            rateMin: configuration.backgroundRateMin / services.shardCount)
+            rateMin: configuration.backgroundRateMin / services.shardCount,
+            streamRateMax: configuration.idleStreamRate / services.shardCount)
         peers.queueBytesMax = configuration.peerQueueBytesMax / services.shardCount
         apply(
             .limitsChanged(

@@ -335,6 +335,7 @@ struct NodeMetrics {
             ),
             ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
             ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
+            ("moves_files_streamed", \.filesStreamed, "SST files streamed to new replicas."),
             (
                 "moves_keys_shed", \.keysCleanedUp,
                 "Keys deleted because this node no longer replicates their keyspace."

@@ -151,7 +151,7 @@ extension ShardCounters {
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
             \.segmentsCorrected, \.tombstonesPurged, \.fallbackCommands, \.fallbackWrites,
             \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysCleanedUp,
-            \.cellFetches, \.cellBytesSent,
+            \.cellFetches, \.cellBytesSent, \.filesStreamed,
         ]
     }
 }

@@ -9,18 +9,29 @@ final class BadSector {
         #include <stdlib.h>
         #include <string.h>
         #include <sys/syscall.h>
+        #include <sys/uio.h>
         #include <unistd.h>
 
-        ssize_t pread(int file, void *bytes, size_t count, off_t offset) {
+        static int fails(int file, size_t count, off_t offset) {
             const off_t bad = atol(getenv("BAD_OFFSET"));
             if (offset < bad + 512 && bad < offset + (off_t)count) {
                 char link[64], path[4096] = {0};
                 snprintf(link, sizeof link, "/proc/self/fd/%d", file);
                 if (readlink(link, path, sizeof path - 1) > 0 && strstr(path, getenv("BAD_FILE"))) {
                     errno = EIO;
-                    return -1;
+                    return 1;
                 }
             }
+            return 0;
+        }
+
+        ssize_t preadv2(int file, const struct iovec *parts, int count, off_t offset, int flags) {
+            if (fails(file, parts[0].iov_len, offset)) return -1;
+            return syscall(SYS_preadv2, file, parts, count, offset, 0L, flags);
+        }
+
+        ssize_t pread(int file, void *bytes, size_t count, off_t offset) {
+            if (fails(file, count, offset)) return -1;
             return syscall(SYS_pread64, file, bytes, count, offset);
         }
 

@@ -8,13 +8,20 @@ internal import MartletRecords
 
 /// Fetches the bulk of the partitions that are moving to this node: `Transfer.Stage.seeding`.
 ///
-/// Nobody writes to them here yet, so nothing needs merging: a worker turns the chunks into SST
-/// files and a Merkle tree. Anti-entropy later brings what was written meanwhile, what the source
-/// lacked and what was not accepted. So a stream may stop anywhere, and only time is lost.
+/// Nobody writes to them here yet, so nothing needs merging: a worker ingests the source's SST
+/// files, or builds them from its records. Anti-entropy later brings what was written meanwhile,
+/// what the source lacked and what was not accepted. So a stream may stop anywhere, and only time
+/// is lost.
 ///
 /// Invariant: while a worker may add records to a partition, the disk says that its tree is
 /// unknown.
 struct IncomingStreams: Sendable {
+    private struct File: Sendable {
+        let bytes: [UInt8]
+        let range: KeyRange
+        let tally: StreamTally
+    }
+
     private struct Stream: Sendable {
         let partition: PartitionID
         /// The batch that marks its tree as unknown.
@@ -29,6 +36,10 @@ struct IncomingStreams: Sendable {
         var dueNs: UInt64 = 0
         /// Received, and not given to a worker yet.
         var chunks: [PackedRecords] = []
+        /// The same; its keys follow those of `chunks`. Nothing is requested while there is one.
+        var file: File?
+        /// False once a file had something that this node would not store.
+        var acceptsFiles: Bool
         /// The token of the worker's task.
         var ingest: UInt64?
         /// Of what is stored; nil before the first response.
@@ -97,9 +108,15 @@ struct IncomingStreams: Sendable {
         store.clear(parts.filter { !context.routing.holds($0) }, &context)
         partitioning = context.routing.partitioning
         sealOrphans(&store.trees, &context.batches)
-        waiting = own.map(\.partition).reversed().filter { partition in
+        let left = own.map(\.partition).reversed().filter { partition in
             done[partition] == nil && !streams.contains { $0.partition == partition }
         }
+        // Partitions that have lost a replica go first.
+        let routing = context.routing
+        func isUrgent(_ partition: PartitionID) -> Bool {
+            routing.primaries(of: partition).contains(where: routing.isLost)
+        }
+        waiting = left.filter { !isUrgent($0) } + left.filter(isUrgent)
     }
 
     private func sealOrphans(_ trees: inout Forest, _ batches: inout Batches) {
@@ -130,7 +147,8 @@ struct IncomingStreams: Sendable {
             streams.append(
                 Stream(
                     partition: partition, batch: context.batches.open,
-                    next: context.settings.streamBytes > 0 ? start : nil, turn: partition.index))
+                    next: context.settings.streamBytes > 0 ? start : nil, turn: partition.index,
+                    acceptsFiles: context.routing.featureLevel >= .fileStreaming))
         }
         for index in streams.indices { request(index, &context) }
     }
@@ -148,7 +166,7 @@ struct IncomingStreams: Sendable {
     private mutating func request(_ index: Int, _ context: inout ShardContext) {
         let (stream, nowNs) = (streams[index], context.now.monotonicNs)
         guard let next = stream.next, stream.dueNs <= nowNs,
-            stream.bytes < context.settings.streamBytes
+            stream.file == nil, stream.bytes < context.settings.streamBytes
         else { return }
         // Only replicas that have all the keys that this node is to get.
         let (partition, routing) = (stream.partition, context.routing)
@@ -162,7 +180,7 @@ struct IncomingStreams: Sendable {
         let node = reachable[stream.turn % reachable.count]
         let id = requests.issue(partition, to: [node], deadlineNs: nowNs + AntiEntropy.timeoutNs)
         streams[index].dueNs = .max
-        let message = MaintenanceRequest.stream(from: next)
+        let message = MaintenanceRequest.stream(from: next, acceptsFile: stream.acceptsFiles)
             .message(id: id, position: partitioning.positions(of: partition).lowerBound.rawValue)
         context.effects.append(
             .send(node, message, by: routing.repairView(of: partition), after: .none))
@@ -180,16 +198,20 @@ struct IncomingStreams: Sendable {
         let index = index(of: entry.pending)
         guard let requested = streams[index].next else { fatalError("no chunk was requested") }
         guard let chunk = StreamResponse(response.message),
-            chunk.next.map({ requested.lexicographicallyPrecedes($0) }) ?? true,
-            let records = try? PackedRecords(chunk.records)
+            chunk.next.map({ requested.lexicographicallyPrecedes($0) }) ?? true
         else {
             let refusal = response.message.refusal
             if refusal != .epoch, refusal != .overloaded { streams[index].failures += 1 }
             return streams[index].changeSource(context.now.monotonicNs)
         }
-        context.pacer.noteStreamed(bytes: chunk.records.count, records: records.count)
+        do {
+            try keep(chunk, from: requested, index, &context)
+        } catch {
+            // Of plain records, those that are acceptable can be stored.
+            if !exchange(&streams[index].acceptsFiles, with: false) { streams[index].failures += 1 }
+            return streams[index].changeSource(context.now.monotonicNs)
+        }
         (streams[index].next, streams[index].dueNs, streams[index].failures) = (chunk.next, 0, 0)
-        if records.count > 0 { streams[index].chunks.append(records) }
         if streams[index].tally == nil {
             let scale = min(
                 Int(chunk.scale), context.settings.treeScaleMax, Segments.scaleMax(of: partitioning)
@@ -199,25 +221,55 @@ struct IncomingStreams: Sendable {
         advance(&store, &context)
     }
 
+    private mutating func keep(
+        _ chunk: StreamResponse, from start: [UInt8], _ index: Int, _ context: inout ShardContext
+    ) throws(DecodingError) {
+        switch chunk.contents {
+        case .records(let bytes):
+            let records = try PackedRecords(bytes)
+            context.pacer.noteStreamed(bytes: bytes.count, records: records.count)
+            if records.count > 0 { streams[index].chunks.append(records) }
+        case .file(let bytes, let summary):
+            let partition = streams[index].partition
+            let tally = try StreamTally(
+                summary: summary, of: partition, scale: Int(chunk.scale), context)
+            var end = RecordKey.end(of: partitioning.positions(of: partition).upperBound)
+            if let next = chunk.next, next.lexicographicallyPrecedes(end) { end = next }
+            context.pacer.noteStreamed(bytes: bytes.count, records: 0)
+            streams[index].file = File(
+                bytes: bytes, range: KeyRange(from: start, to: end), tally: tally)
+        }
+    }
+
     // MARK: Storing
 
-    /// Gives a worker the chunks once they fill a file, and finishes a stream that has no more.
+    /// Gives a worker the next file, or the chunks once they fill one, and finishes a stream that
+    /// has no more.
     private mutating func ingest(
         _ index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let stream = streams[index]
         guard stream.ingest == nil,
-            stream.next == nil || stream.bytes >= context.settings.streamBytes
+            stream.next == nil || stream.file != nil || stream.bytes >= context.settings.streamBytes
         else { return }
-        guard var tally = stream.tally, !stream.chunks.isEmpty else {
+        let token = lastToken + 1
+        let work: BulkWork
+        if var tally = stream.tally, !stream.chunks.isEmpty {
+            streams[index].chunks = []
+            tally.stampLimit = context.clock.stampLimit(context.now)
+            work = .load(Loading(token: token, chunks: stream.chunks, tally: tally))
+        } else if var tally = stream.tally, let file = streams[index].file.take() {
+            tally.add(file.tally)
+            work = .loadFile(
+                FileLoading(
+                    token: token, file: file.bytes, start: file.range.from, end: file.range.to,
+                    tally: tally))
+        } else {
             return finish(index, &store, &context)
         }
-        lastToken += 1
-        (streams[index].ingest, streams[index].chunks) = (lastToken, [])
-        tally.stampLimit = context.clock.stampLimit(context.now)
-        let loading = Loading(token: lastToken, chunks: stream.chunks, tally: tally)
+        (lastToken, streams[index].ingest) = (token, token)
         let hold = context.batches.left(of: Hold(batch: stream.batch, isDurable: true))
-        context.effects.append(.bulk(.load(loading), after: hold))
+        context.effects.append(.bulk(work, after: hold))
     }
 
     /// - Parameter tally: nil if the records were not stored, or not all of them.

@@ -118,9 +118,9 @@ struct Rebalance: MaintenanceJob {
     // MARK: Other events
 
     mutating func serve(
-        streamFrom start: [UInt8], _ requester: PeerRequester, _ trees: Forest,
+        streamFrom start: [UInt8], acceptsFile: Bool, _ requester: PeerRequester, _ trees: Forest,
         _ context: inout ShardContext
-    ) { source.serve(from: start, requester, trees, &context) }
+    ) { source.serve(from: start, acceptsFile: acceptsFile, requester, trees, &context) }
 
     mutating func receive(
         _ response: PeerResponse, _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -148,8 +148,8 @@ struct Rebalance: MaintenanceJob {
         _ result: BulkResult, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch result {
-        case .packed(let token, let records, let next):
-            source.finish(token, records, next: next, &context)
+        case .packed(let token, let chunk, let next):
+            source.finish(token, chunk, next: next, &context)
         case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
         case .assembled: fatalError("a load has been reported to a stream")
         }

@@ -8,10 +8,16 @@ internal import MartletRecords
 /// Streams a partition to the node that is receiving it, one chunk for each request.
 ///
 /// Nothing is kept between requests. Each says where to continue, so any replica can serve it.
+///
+/// A shard without clients sends SST files, which the receiver ingests as they are. So the sources
+/// share the work on each record, and one receiver can keep up with many. A shard with clients
+/// sends small chunks of plain records, and leaves that work to the receiver.
 struct StreamSource: Sendable {
     private struct Chunk: Sendable {
         let requester: PeerRequester
         let range: KeyRange
+        /// An empty tally if the requester accepts a file; otherwise nil.
+        let fileTally: StreamTally?
         let share: KeyShare?
         let scale: Int
         /// When the requester stops waiting.
@@ -32,7 +38,7 @@ struct StreamSource: Sendable {
 
     /// Sends the next records from `start` on, if this replica can vouch for them.
     mutating func serve(
-        from start: [UInt8], _ requester: PeerRequester, _ trees: Forest,
+        from start: [UInt8], acceptsFile: Bool, _ requester: PeerRequester, _ trees: Forest,
         _ context: inout ShardContext
     ) {
         let routing = context.routing
@@ -47,11 +53,12 @@ struct StreamSource: Sendable {
             return requester.refuse(.overloaded, &context)
         }
         let end = RecordKey.end(of: routing.partitioning.positions(of: partition).upperBound)
+        let scale = trees.estimate(of: partition, nil).scale
         chunks.append(
             Chunk(
                 requester: requester, range: KeyRange(from: start, to: end),
-                share: routing.share(of: partition, with: requester.node),
-                scale: trees.estimate(of: partition, nil).scale,
+                fileTally: acceptsFile ? StreamTally(of: partition, scale: scale, context) : nil,
+                share: routing.share(of: partition, with: requester.node), scale: scale,
                 deadlineNs: context.now.monotonicNs + AntiEntropy.timeoutNs))
         pack(&context)
     }
@@ -70,28 +77,31 @@ struct StreamSource: Sendable {
         {
             lastToken += 1
             chunks[index].token = lastToken
+            let (chunk, fileBytes) = (chunks[index], context.settings.streamBytes)
+            let fileTally = context.pacer.allowsFile(of: fileBytes) ? chunk.fileTally : nil
+            let bytesMax = fileTally == nil ? min(context.pacer.chunkBytes, fileBytes) : fileBytes
             let packing = Packing(
-                token: lastToken, start: chunks[index].range.from, end: chunks[index].range.to,
-                bytesMax: max(1, min(context.pacer.chunkBytes, context.settings.streamBytes)),
-                share: chunks[index].share)
+                token: lastToken, start: chunk.range.from, end: chunk.range.to,
+                bytesMax: max(1, bytesMax), share: chunk.share, fileTally: fileTally)
             context.effects.append(.bulk(.pack(packing), after: context.batches.holdForStores))
         }
     }
 
-    /// - Parameter records: nil if they could not be read.
+    /// - Parameter packed: nil if the records could not be read.
     mutating func finish(
-        _ token: UInt64, _ records: PackedRecords?, next: [UInt8]?, _ context: inout ShardContext
+        _ token: UInt64, _ packed: PackedChunk?, next: [UInt8]?, _ context: inout ShardContext
     ) {
         guard let index = chunks.firstIndex(where: { $0.token == token }) else {
             fatalError("a worker has packed a chunk that nobody asked for")
         }
         let chunk = chunks.remove(at: index)
         defer { pack(&context) }
-        guard let records else { return chunk.requester.refuse(.unreadable, &context) }
-        context.pacer.noteStreamed(bytes: records.bytes.count, records: records.count)
-        context.counters.keysStreamed += UInt64(records.count)
-        context.counters.bytesStreamed += UInt64(records.payloadSize)
+        guard let packed else { return chunk.requester.refuse(.unreadable, &context) }
+        context.pacer.noteStreamed(bytes: packed.payloadSize, records: packed.recordCount)
+        context.counters.keysStreamed += UInt64(packed.recordCount)
+        context.counters.bytesStreamed += UInt64(packed.payloadSize)
+        if case .file = packed.contents { context.counters.filesStreamed += 1 }
         chunk.requester.respond(
-            StreamResponse(records: records.bytes, next: next, scale: UInt8(chunk.scale)), &context)
+            StreamResponse(packed.contents, next: next, scale: UInt8(chunk.scale)), &context)
     }
 }

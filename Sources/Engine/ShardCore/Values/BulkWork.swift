@@ -1,25 +1,22 @@
-internal import MartletAntiEntropy
-internal import MartletCausality
-internal import MartletEssentials
 internal import MartletHashing
 internal import MartletMembership
-internal import MartletObjects
-internal import MartletPlacement
+internal import MartletPeerProtocol
 public import MartletRecords
 
 /// Work that runs on a worker, off the loop. `ShardEvent.bulkDone` has the result.
 public enum BulkWork: Sendable {
     case pack(Packing)
     case load(Loading)
+    case loadFile(FileLoading)
     case assemble(Assembling)
 }
 
 /// What a worker reports of its `BulkWork`.
 public enum BulkResult: Sendable {
     /// - Parameters:
-    ///   - records: nil where they cannot be read.
-    ///   - next: the key to go on from; nil at the end of the range.
-    case packed(token: UInt64, PackedRecords?, next: [UInt8]?)
+    ///   - chunk: nil if the records cannot be read.
+    ///   - next: the key to continue from; nil at the end of the range.
+    case packed(token: UInt64, chunk: PackedChunk?, next: [UInt8]?)
     /// - Parameter tally: nil unless all records were stored.
     case loaded(token: UInt64, StreamTally?)
     case assembled(token: UInt64, AssemblyOutcome)
@@ -29,11 +26,20 @@ extension BulkWork {
     /// The result if no worker can run it.
     public var failure: BulkResult {
         switch self {
-        case .pack(let packing): .packed(token: packing.token, nil, next: nil)
+        case .pack(let packing): .packed(token: packing.token, chunk: nil, next: nil)
         case .load(let loading): .loaded(token: loading.token, nil)
+        case .loadFile(let loading): .loaded(token: loading.token, nil)
         case .assemble(let assembling): .assembled(token: assembling.token, .overloaded)
         }
     }
+}
+
+/// A chunk of a partition, ready to be sent.
+public struct PackedChunk: Sendable {
+    let contents: StreamResponse.Contents
+    let recordCount: Int
+    /// Of keys and values, before compression.
+    let payloadSize: Int
 }
 
 /// Reads objects for a new replica. Pass each record of `start..<end`, within the limits, to `add`.
@@ -43,9 +49,15 @@ public struct Packing: Sendable {
     public let end: [UInt8]
     public let limits: ScanLimits
     let share: KeyShare?
+    private let fileTally: StreamTally?
     private var records = PackedRecords()
 
-    init(token: UInt64, start: [UInt8], end: [UInt8], bytesMax: Int, share: KeyShare?) {
+    /// - Parameter fileTally: an empty tally to produce an SST file; nil for plain records.
+    init(
+        token: UInt64, start: [UInt8], end: [UInt8], bytesMax: Int, share: KeyShare?,
+        fileTally: StreamTally?
+    ) {
+        self.fileTally = fileTally
         self.token = token
         self.start = start
         self.end = end
@@ -66,7 +78,20 @@ public struct Packing: Sendable {
         records.append(key: key, value: value)
     }
 
-    public func result(next: [UInt8]?) -> BulkResult { .packed(token: token, records, next: next) }
+    /// - Parameter buildTable: makes an SST file of one or more records.
+    public func result<Failure>(
+        next: [UInt8]?, buildTable: (PackedRecords) throws(Failure) -> [UInt8]
+    ) throws(Failure) -> BulkResult {
+        var tally = fileTally
+        let sent = tally?.take(records) ?? records
+        var contents = StreamResponse.Contents.records(sent.bytes)
+        if let tally, sent.count > 0 {
+            contents = .file(try buildTable(sent), summary: tally.summary)
+        }
+        let chunk = PackedChunk(
+            contents: contents, recordCount: sent.count, payloadSize: sent.payloadSize)
+        return .packed(token: token, chunk: chunk, next: next)
+    }
 }
 
 /// Stores streamed records. Ingest what `sift` returns into the objects family unchanged.
@@ -82,62 +107,15 @@ public struct Loading: Sendable {
     public var result: BulkResult { .loaded(token: token, tally) }
 }
 
-/// The Merkle tree and key census of the records streamed into a partition.
-public struct StreamTally: Sendable {
-    private let partition: PartitionID
-    private let partitioning: Partitioning
-    private let flushed: Timestamp
-    /// Records with later timestamps are rejected.
-    var stampLimit = Timestamp.zero
-    private(set) var tree: SumTree
-    private(set) var census: KeyCensus
-    private(set) var latestStamp = Timestamp.zero
-    private var lastKey: [UInt8] = []
+/// Stores an SST file that another node has built. Its keys must lie in `start..<end`.
+public struct FileLoading: Sendable {
+    let token: UInt64
+    public let file: [UInt8]
+    public let start: [UInt8]
+    public let end: [UInt8]
+    /// Including the file's records.
+    let tally: StreamTally
 
-    init(of partition: PartitionID, scale: Int, _ context: ShardContext) {
-        self.partition = partition
-        partitioning = context.routing.partitioning
-        flushed = context.routing.flushStamp
-        tree = SumTree(isKnown: true, scale: scale)
-        census = KeyCensus(flushed: flushed, nowMs: context.now.wallMs)
-    }
-
-    /// Returns the valid records: usually the whole chunk.
-    fileprivate mutating func take(_ chunk: PackedRecords) -> PackedRecords {
-        let (bytes, leaves) = (chunk.bytes, Segments.count(of: partitioning, scale: tree.scale))
-        var sound: [PackedRecords.Place] = []
-        var last = lastKey[...]
-        for place in chunk.places {
-            // Only whole objects are taken: anti-entropy brings whatever is left out.
-            guard let position = RecordKey.position(ofHeadIn: bytes, at: place.key),
-                partitioning.partition(of: position) == partition,
-                last.lexicographicallyPrecedes(bytes[place.key]),
-                let object = try? Object(decoding: bytes, at: place.value), accepts(object)
-            else { continue }
-            let leaf = Segments.index(of: position, partitioning, scale: tree.scale)
-            tree.replace(.none, with: object.digest(at: position), in: leaf, of: leaves)
-            census.add(
-                object.lifetime, in: RecordKey.database(ofHead: bytes.span.extracting(place.key)))
-            last = bytes[place.key]
-            sound.append(place)
-        }
-        lastKey = Array(last)
-        guard sound.count < chunk.count else { return chunk }
-        var rest = PackedRecords()
-        for place in sound {
-            rest.append(
-                key: bytes.span.extracting(place.key), value: bytes.span.extracting(place.value))
-        }
-        return rest
-    }
-
-    /// Whether a replica would store it as it is.
-    private mutating func accepts(_ object: Object) -> Bool {
-        let stamp = object.latestStamp
-        guard stamp <= stampLimit,
-            flushed == .zero || !object.hasEvent(upTo: flushed)
-        else { return false }
-        latestStamp = max(latestStamp, stamp)
-        return true
-    }
+    /// Valid once the file is durable.
+    public var result: BulkResult { .loaded(token: token, tally) }
 }

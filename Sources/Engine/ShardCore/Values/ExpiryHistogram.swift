@@ -1,3 +1,5 @@
+internal import MartletEssentials
+
 /// A histogram of expiry times.
 ///
 /// As in an HDR histogram, a bucket spans at most 1/64 of its distance from the start. Keys are
@@ -38,6 +40,37 @@ public struct ExpiryHistogram: Sendable {
         for index in other.counts.indices where other.counts[index] != 0 {
             add(Int(other.counts[index]), at: other.bucket(index).lastMs)
         }
+    }
+
+    /// On the wire, as varints: the keys that had expired at the start, the number of buckets in
+    /// use, and for each its keys and the middle of its span in ms since 1970.
+    ///
+    /// - Precondition: no count is negative.
+    func encode(into bytes: inout [UInt8]) {
+        precondition(expiredBefore >= 0 && counts.allSatisfy { $0 >= 0 })
+        let used = counts.indices.filter { counts[$0] != 0 }
+        bytes.appendVarint(UInt64(expiredBefore))
+        bytes.appendVarint(UInt64(used.count))
+        for index in used {
+            let bucket = bucket(index)
+            bytes.appendVarint(UInt64(counts[index]))
+            bytes.appendVarint(bucket.firstMs + (bucket.lastMs - bucket.firstMs) / 2)
+        }
+    }
+
+    /// Adds an encoded histogram.
+    mutating func add(from reader: inout ByteReader) throws(DecodingError) {
+        add(try Self.readKeys(&reader), at: 0)
+        for _ in 0..<(try reader.readCount()) {
+            add(try Self.readKeys(&reader), at: try reader.readVarint())
+        }
+    }
+
+    private static func readKeys(_ reader: inout ByteReader) throws(DecodingError) -> Int {
+        guard let keys = Int32(exactly: try reader.readVarint()) else {
+            throw .invalid("key count")
+        }
+        return Int(keys)
     }
 
     /// One of `count` even shares.

@@ -1,4 +1,5 @@
 public import MartletCausality
+internal import MartletEssentials
 internal import MartletObjects
 public import MartletPlacement
 
@@ -37,11 +38,49 @@ public struct KeyCensus: Sendable {
         guard database != .system else { return }
         databases.insert(database)
         guard lifetime != .over else { return }
-        while tallies.count <= database.index {
-            tallies.append(Tally(deadlines: ExpiryHistogram(nowMs: nowMs)))
-        }
+        grow(to: database.index + 1)
         tallies[database.index].live += 1
         if case .until(let ms) = lifetime { tallies[database.index].deadlines.add(at: ms) }
+    }
+
+    mutating func add(_ other: KeyCensus) {
+        databases.formUnion(other.databases)
+        grow(to: other.tallies.count)
+        for (index, tally) in other.tallies.enumerated() {
+            tallies[index].live += tally.live
+            tallies[index].deadlines.add(tally.deadlines)
+        }
+    }
+
+    private mutating func grow(to count: Int) {
+        while tallies.count < count {
+            tallies.append(Tally(deadlines: ExpiryHistogram(nowMs: nowMs)))
+        }
+    }
+
+    /// On the wire: u16 the databases that have records, a varint count of databases, and for each
+    /// a varint of its live keys and its `ExpiryHistogram`.
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendLittleEndian(databases.bits)
+        bytes.appendVarint(UInt64(tallies.count))
+        for tally in tallies {
+            bytes.appendVarint(UInt64(tally.live))
+            tally.deadlines.encode(into: &bytes)
+        }
+    }
+
+    /// Adds an encoded census.
+    mutating func add(from reader: inout ByteReader) throws(DecodingError) {
+        databases.formUnion(DatabaseSet(bits: try reader.readLittleEndian()))
+        let count = try reader.readCount(max: Database.count)
+        grow(to: count)
+        for index in 0..<count {
+            guard let live = UInt32(exactly: try reader.readVarint()) else {
+                throw .invalid("key count")
+            }
+            tallies[index].live += Int(live)
+            try tallies[index].deadlines.add(from: &reader)
+        }
     }
 }
 
