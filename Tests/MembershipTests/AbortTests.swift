@@ -84,10 +84,10 @@ import Testing
     }
 
     @Test func `a replica is added for good only when the whole plan is done`() throws {
-        let before = try cluster(2, partitions: 256)
+        let before = try cluster(2, partitions: 1024)
         var walk = Walk(try before.applying(.join(description(3)), clusterIsEmpty: false))
         try walk.take(steps: 10)
-        #expect(walk.topology.partitions(sharedBy: node(3)).count > 128)
+        #expect(walk.topology.partitions(sharedBy: node(3)).count > 512)
         try walk.steer(.abort)
         try settle(&walk, without: 3)
         #expect(walk.topology.placement == before.placement)
