@@ -77,31 +77,38 @@ std::string Normalized(std::string path) {
   return path;
 }
 
-// A block that was given up is all zeros, which says that it has no restart points. A point read in
-// such a block makes RocksDB 7.8 follow an uninitialised pointer. So RocksDB is shown an empty block
-// that has restart points: one and a hash index of the size that is left, or in a block too large
-// for a hash index as many as fit.
-void AddRestartPoint(char *block, size_t size) {
+// A dropped block is all zeros, which says that it has no restart points. Iterators accept that, but
+// a point read makes RocksDB 7.8 follow an uninitialised pointer. So RocksDB is shown an empty block
+// with one restart point, and a hash index that fills the rest.
+//
+// Returns false for a dropped block that is too large for a hash index. Restart points cannot fill
+// it either: RocksDB would decode the bytes that are left over as an entry, and abort.
+bool MakeSafeForPointReads(char *block, size_t size) {
   constexpr size_t kWord = 4, kHashedMin = 11, kHashedMax = 1 << 16;
-  if (size < 2 * kWord + martlet_block_trailer_size) return;
+  if (size < kHashedMin + martlet_block_trailer_size) return true;
   const size_t contents = size - martlet_block_trailer_size;
   const auto is_zero = [](char byte) { return byte == 0; };
   const auto end = std::make_reverse_iterator(block + contents + 1);
-  if (!std::all_of(end, std::make_reverse_iterator(block), is_zero)) return;
-  if (!martlet_block_is_sound(block, size)) return;
+  if (!std::all_of(end, std::make_reverse_iterator(block), is_zero)) return true;
+  if (!martlet_block_is_sound(block, size)) return true;
+  if (contents > kHashedMax) return false;
   const auto store = [block](size_t at, uint32_t value, size_t count) {
     for (size_t index = 0; index < count; ++index) block[at + index] = value >> 8 * index & 0xFF;
   };
-  if (contents >= kHashedMin && contents <= kHashedMax) {
-    const size_t buckets = contents - 2 * kWord - 2;
-    memset(block + kWord, 0xFF, buckets);
-    store(kWord + buckets, buckets, 2);
-    store(contents - kWord, 1u << 31 | 1, kWord);
-  } else {
-    store(contents - kWord, contents / kWord - 1, kWord);
-  }
+  const size_t buckets = contents - 2 * kWord - 2;
+  memset(block + kWord, 0xFF, buckets);
+  store(kWord + buckets, buckets, 2);
+  store(contents - kWord, 1u << 31 | 1, kWord);
   martlet_block_seal(block, size);
+  return true;
 }
+
+struct PointRead {
+  bool is_on = false;
+  bool needs_iterator = false;
+};
+
+thread_local PointRead point_read;
 
 class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  public:
@@ -130,7 +137,10 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
       // RocksDB finds the mismatch itself, and tolerates it in a filter.
       Noted(BlockError("checksum mismatch", offset, size)).PermitUncheckedError();
     }
-    if (result->data() == scratch) AddRestartPoint(scratch, result->size());
+    if (!MakeSafeForPointReads(scratch, result->size()) && point_read.is_on) {
+      point_read.needs_iterator = true;
+      return IOStatus::Busy();
+    }
     return IOStatus::OK();
   }
 
@@ -307,6 +317,10 @@ void martlet_options_guard_files(void *options, int is_lenient) {
   // `rocksdb_options_t` is a struct of one member, the options (db/c.cc).
   static_cast<rocksdb::Options *>(options)->env = is_lenient ? LenientEnv() : martlet::GuardedEnv();
 }
+
+void martlet_point_read_begin(void) { point_read.is_on = true; }
+
+bool martlet_point_read_end(void) { return std::exchange(point_read, PointRead()).needs_iterator; }
 
 void martlet_watch_begin(void) { watch.is_on = true; }
 

@@ -7,6 +7,7 @@ extension RocksDBHandles {
         _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool = true
     ) throws(StorageError) -> ReadResult {
         Self.stopCounting()
+        if mayBlock { martlet_point_read_begin() }
         let readsFiles = mayBlock || martlet_nowait_begin()
         let options =
             unsafe readsFiles ? (fillsCache ? readFromAll : readWithoutCaching) : readFromMemory
@@ -18,9 +19,9 @@ extension RocksDBHandles {
                 key.baseAddress?.assumingMemoryBound(to: CChar.self), key.count, &status)
         }
         defer { unsafe rocksdb_pinnableslice_destroy(slice) }
-        if !mayBlock, martlet_nowait_end() {
+        if mayBlock ? martlet_point_read_end() : martlet_nowait_end() {
             unsafe rocksdb_free(status)
-            return .notInMemory
+            return mayBlock ? try seek(key, in: family) : .notInMemory
         }
         if let status = unsafe RocksDBStatus(taking: status) {
             if status.kind == .incomplete, !mayBlock { return .notInMemory }
@@ -34,6 +35,15 @@ extension RocksDBHandles {
             return mayBlock ? .found([]) : .notInMemory
         }
         return .found(unsafe [UInt8](UnsafeRawBufferPointer(start: start, count: count)))
+    }
+
+    private func seek(_ key: [UInt8], in family: Family) throws(StorageError) -> ReadResult {
+        let iterator = RocksDBIterator(self, family, from: key, to: key + [0])
+        try iterator.checkStatus()
+        guard iterator.isValid else { return .absent }
+        return iterator.withEntry { _, value in
+            .found(unsafe value.withUnsafeBufferPointer { unsafe Array($0) })
+        }
     }
 
     /// Whether `value` is the key's current value. Leaves the block cache alone.

@@ -32,7 +32,8 @@ internal import MartletRecords
         // Checksums are verified by default; set here because scans must detect corruption.
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         if inMemoryOnly { unsafe rocksdb_readoptions_set_read_tier(options, Self.memtableTier) }
-        // A scan reads everything once and would evict what requests need.
+        // A scan reads everything once and would evict what requests need. Point reads rely on
+        // this too: see `martlet_point_read_end`.
         unsafe rocksdb_readoptions_set_fill_cache(options, 0)
         // Files that only this iterator kept alive are deleted by a background thread.
         unsafe rocksdb_readoptions_set_background_purge_on_iterator_cleanup(options, 1)

@@ -113,6 +113,35 @@ import Testing
         }
     }
 
+    /// Each remainder of a block's size by four, on both sides of the limit for a hash index.
+    @Test(arguments: Array(65_500...65_520) + Array(200_000...200_003))
+    func `a large block that was dropped reads as empty`(valueSize: Int) throws {
+        let scratch = try Scratch()
+        var options = scratch.options
+        options.compression = .none
+        let storage = try RocksDBStorage(options)
+        defer { storage.close() }
+        try storage.put(0..<1)
+        try storage.flush()
+        try storage.put(0..<3, valueSize: valueSize)
+        try storage.delete([2])
+        try storage.flush()
+        try Damage.overwrite(try #require(scratch.files(".sst").last), at: 100, with: [1, 2, 3])
+        _ = try failure { _ = try storage.countKeys() }
+        let blocks = try #require(try storage.findDamagedBlocks(countMax: 10).first)
+        #expect(try storage.giveUp(blocks) == 1)
+        func read(_ key: [UInt8]) throws -> ReadResult {
+            try storage.read(key, from: .objects, mayBlock: true)
+        }
+        for _ in 0..<2 {
+            #expect(try read(Sample.key(0)) == .found(Sample.value(0)))
+            #expect(try read(Sample.key(1)) == .found(Sample.value(1, size: valueSize)))
+            #expect(try read(Sample.key(2)) == .absent)
+            #expect(try storage.numbers() == [0, 1])
+            _ = try storage.rewrite(.objects, from: Sample.key(0), to: Sample.key(3))
+        }
+    }
+
     @Test func `verifying finds damage that opening does not`() throws {
         let scratch = try Scratch()
         let (path, _) = try fill(scratch)

@@ -28,6 +28,13 @@ void martlet_watch_begin(void);
 // The first failure since `martlet_watch_begin`, to be freed with `free`; NULL if there was none.
 char *martlet_watch_end(void);
 
+// Call before a point read that may block.
+void martlet_point_read_begin(void);
+
+// Whether the read met a large dropped block. If so, ignore its result and use an iterator. No
+// iterator may fill the block cache, or a point read could find such a block there.
+bool martlet_point_read_end(void);
+
 // Until `martlet_nowait_end`, this thread reads SST files only from the page cache, and opens none.
 // Returns false, and changes nothing, while a read might have to wait for a table that another
 // thread is opening.
