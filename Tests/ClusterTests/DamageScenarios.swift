@@ -133,6 +133,37 @@ extension ClusterScenarios.DamageScenarios {
         #expect(Array(replies.dropFirst()) == Self.keys.indices.map { .bulk(Self.value($0)) })
     }
 
+    @Test func `large collections in corrupt blocks are repaired without a restart`() throws {
+        let cluster = try Cluster(nodes: 3)
+        let hashes = (0..<6).map { "hash:\($0)" }
+        let fields = (0..<600).flatMap { ["field:\($0)", Self.value($0)] }
+        let commands = [["CONSISTENCY", "W", "ALL"]] + hashes.map { ["HSET", $0] + fields }
+        #expect(try cluster[0].connect().pipeline(commands).allSatisfy { !$0.isError })
+        let node = cluster[2]
+        try node.restart()
+        try cluster.waitUntilReady()
+        try node.stop()
+        for name in try FileManager.default.contentsOfDirectory(atPath: node.dataDirectory) {
+            let url = URL(filePath: "\(node.dataDirectory)/\(name)")
+            guard name.hasSuffix(".sst"), var data = try? Data(contentsOf: url),
+                data.count > 100_000
+            else { continue }
+            for offset in stride(from: 20_000, to: data.count * 3 / 4, by: 1000) {
+                data[offset] ^= 0x10
+            }
+            try data.write(to: url)
+        }
+        try node.start()
+        try wait(for: "the node to be repaired", within: .seconds(120)) {
+            try node.metric("martlet_records_healed_total") > 0
+                && node.log.contains("dropped corrupt blocks") && node.get("/ready").status == 200
+        }
+        for other in cluster.nodes.prefix(2) { other.kill() }
+        let replies = try node.connect().pipeline(
+            [["CONSISTENCY", "R", "1"]] + hashes.map { ["HLEN", $0] })
+        #expect(replies.dropFirst().allSatisfy { $0 == .integer(600) })
+    }
+
     // MARK: Nodes that know too little
 
     @Test func `a scan at a node that was away shows what was acknowledged meanwhile`() throws {

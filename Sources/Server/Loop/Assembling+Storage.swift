@@ -6,8 +6,20 @@ internal import MartletStorage
 extension Assembling {
     /// Reads the cell records. Blocks: never on a loop.
     mutating func read(from storage: any StorageEngine) throws(StorageError) {
-        _ = try storage.scan(.objects, from: start, to: end, limits: .everyRecord) {
-            add(key: $0, value: $1)
+        let empty = self
+        do throws(StorageError) {
+            _ = try storage.scan(.objects, from: start, to: end, limits: .everyRecord) {
+                add(key: $0, value: $1)
+            }
+        } catch {
+            guard error.isDamage else { throw error }
+            // A scan fails at a corrupt block even if a repair has rewritten all cells in newer
+            // files. Skipping the block is safe, since the outline has a hash of the cells.
+            self = empty
+            _ = try storage.scanReadable(
+                .objects, from: start, to: end, limits: .everyRecord, skipped: { _, _, _ in },
+                visit: { add(key: $0, value: $1) })
+            if object == nil { throw error }
         }
     }
 }
