@@ -2,6 +2,7 @@ public import MartletConsensus
 public import MartletEssentials
 internal import MartletHashing
 public import MartletMembership
+internal import MartletPlacement
 
 // The log of the members, and what it is about: the state machine is the topology, an entry a step
 // to the next one. An entry may also be a whole topology.
@@ -229,7 +230,7 @@ extension ControlPlane {
         guard raft.role == .leader, pending == nil, let agreed else { return }
         var present = agreed.activeMembers
             .filter { raft.mayBeThere($0.number, patienceNs: Self.seatKeptNs, now: now) }
-        if present.count == 2 {
+        if present.count == 2, !areAllVotersAboutToLeave(agreed) {
             // As the second voter, a joining node that dies would make its own abort impossible.
             present.removeAll {
                 !raft.electorate.voters.contains($0.number)
@@ -243,6 +244,13 @@ extension ControlPlane {
             return
         }
         agree(.electorateProposed(next), now: now, into: &effects)
+    }
+
+    /// If so, the plan cannot end until another member votes.
+    private func areAllVotersAboutToLeave(_ topology: Topology) -> Bool {
+        raft.electorate.voters.allSatisfy {
+            topology.member($0)?.isLeaving == true && !topology.placement.members.contains($0)
+        }
     }
 
     /// For the simulator: somebody proposes other voters, with no regard to who should vote.

@@ -76,6 +76,20 @@ extension ClusterScenarios.JoinScenarios {
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a joining node replaces the only member`(hasData: Bool) throws {
+        let cluster = try Cluster(nodes: 1, ["rebalance": "manual"])
+        let old = cluster[0]
+        if hasData { #expect(try old.call("SET", "key", "1") == .ok) }
+        let late = try cluster.add()
+        if !hasData { try cluster.waitForVoters(2) }
+        try old.order("leave", "1")
+        if hasData { try old.order("commit") }
+        #expect(try cluster.awaitEnd(0) == .exited(0), "\(old.log)")
+        try cluster.waitForRest()
+        #expect(try late.call("EXISTS", "key") == .integer(hasData ? 1 : 0))
+    }
+
     @Test func `a member leaves while clients write, and its process ends in order`() throws {
         let cluster = try Cluster(nodes: 4)
         let keys = (0..<200).map { "key:\($0)" }

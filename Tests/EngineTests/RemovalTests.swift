@@ -23,6 +23,25 @@ import Testing
         #expect(cluster.governance.status(of: 1)?.voters == others)
     }
 
+    @Test(arguments: [1, 3])
+    func `the only voter hands its vote to the node that replaces it`(n: Int) throws {
+        var options = Cluster.Options()
+        (options.nodes, options.n, options.comparesTrees) = (1, n, true)
+        options.consistency = Consistency(r: 1, w: 1, timeoutMs: 1000)
+        options.control.settleNs = 5_000_000_000
+        let cluster = try Cluster(options)
+        cluster.submit("SET key value", at: 1)
+        cluster.wait(ms: 1000)
+        cluster.addNode()
+        cluster.governance.join(2, at: 1)
+        cluster.wait(ms: 2000)
+        cluster.governance.propose(.leave(cluster[1].description.id), at: 1)
+        cluster.wait(ms: 60_000)
+        let topology = try #require(cluster[2].process?.control.topology)
+        #expect(topology.members.count == 1 && !topology.isMoving && !cluster.isBroken)
+        #expect(cluster.governance.status(of: 2)?.voters == [cluster[2].number])
+    }
+
     /// Found by the simulator: it had asked twice, and the second came when it had left again.
     @Test func `a late request to join does not let in again who has left`() throws {
         var options = Cluster.Options()

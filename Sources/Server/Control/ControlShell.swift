@@ -27,6 +27,7 @@ final class ControlShell {
     private var random = SeededRandom.fromSystem()
     private var waiting: [Proposal] = []
     private var isStopped = false
+    private var promisedEpoch: UInt64?
     /// Whether a change of this node's addresses is proposed.
     private var isMoving = false
     private var timer: Timer?
@@ -39,12 +40,15 @@ final class ControlShell {
     private struct Proposal {
         let id: ProposalID
         let deadlineNs: UInt64
+        var isOwnLeave = false
         let done: (String?) -> Void
     }
 
     /// The deciding node answers within seconds, a flush that members do not confirm included. An
     /// answer that is lost on the way would else be awaited for ever.
     private static let proposalNsMax: UInt64 = 15_000_000_000
+    /// Time for the admin port to send its replies before a node that has left stops.
+    private static let lastReplyMs: UInt64 = 1000
     /// How long a node waits before it tells its addresses again.
     private static let moveAgainMs: UInt64 = 2000
     /// While the disk has no room for a topology, it is looked again after so long.
@@ -94,7 +98,9 @@ final class ControlShell {
     func propose(_ change: TopologyChange, done: @escaping (String?) -> Void) {
         let id = ProposalID(rawValue: random.next())
         let deadlineNs = host.loop.now.monotonicNs + Self.proposalNsMax
-        waiting.append(Proposal(id: id, deadlineNs: deadlineNs, done: done))
+        let isOwnLeave = host.topology.member(host.number).map { change == .leave($0.id) } ?? false
+        waiting.append(
+            Proposal(id: id, deadlineNs: deadlineNs, isOwnLeave: isOwnLeave, done: done))
         apply(.proposed(id, change))
     }
 
@@ -349,6 +355,7 @@ final class ControlShell {
     }
 
     private func store(promise: Preparation?) {
+        promisedEpoch = promise?.epoch
         let facts = facts
         store("a promise", { () throws(StorageError) in try facts.store(promise: promise) }) {
             $0.queue.followed()
@@ -391,13 +398,25 @@ final class ControlShell {
 
     // MARK: Adopting
 
+    /// No more effects are carried out, so waiting proposals are answered here.
+    private func exitAfterLeaving() {
+        services.log.info("this node has left its cluster and is exiting", [:])
+        guard !waiting.isEmpty else { return services.requestStop() }
+        for proposal in exchange(&waiting, with: []) {
+            proposal.done(proposal.isOwnLeave ? nil : "the node has left its cluster")
+        }
+        host.loop.after(ms: Self.lastReplyMs, services.requestStop)
+    }
+
     /// Hands the topology to all shards and goes on when each serves by it.
     private func adopt(_ topology: Topology) {
         if let reason = topology.reasonToEnd(of: host.number) {
-            let hasLeft = host.topology.member(host.number)?.isLeaving ?? false
+            // An empty cluster removes a leaving member in one step, which the member has promised.
+            let hasLeft =
+                host.topology.member(host.number)?.isLeaving == true
+                || promisedEpoch == topology.epoch
             guard hasLeft else { services.fail(reason) }
-            services.log.info("this node has left its cluster and is exiting", [:])
-            return services.requestStop()
+            return exitAfterLeaving()
         }
         clock.prepare(for: topology)
         logChanges(to: topology)

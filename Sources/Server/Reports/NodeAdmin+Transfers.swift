@@ -96,7 +96,9 @@ extension NodeAdmin {
         }
         try checkQuorums(leavers.map { .leave($0.id) })
         var done: [String] = []
-        for member in leavers {
+        // This node goes last: an empty cluster removes it at once.
+        let others = leavers.filter { $0.number != number }
+        for member in others + leavers.filter({ $0.number == number }) {
             do throws(AdminError) {
                 try decide(.leave(member.id))
             } catch {
