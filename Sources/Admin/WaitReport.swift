@@ -16,8 +16,8 @@ public struct WaitReport: Hashable, Sendable {
         public var isManual = false
         /// The quorums of keys whose keyspace sets none.
         public var quorums = Quorums()
-        /// `background-rate-min` and `background-rate-max`, as the settings show them.
-        public var rates: (min: String, max: String)?
+        /// The background rates and the rate of idle streams, as the settings show them.
+        public var rates: (min: String, max: String, idle: String)?
 
         public init() {}
     }
@@ -128,13 +128,13 @@ extension WaitReport {
             remedy: [node].startOrForget + orAbort(topology))
     }
 
-    private static func rateLimit(_ rates: (min: String, max: String)) -> WaitReport {
+    private static func rateLimit(_ rates: (min: String, max: String, idle: String)) -> WaitReport {
         WaitReport(
             reason: .rateLimit, node: nil,
-            message: "copying is limited to \(rates.max) a second per node, and to as little as "
-                + "\(rates.min) while clients are served",
-            remedy: "raise 'background-rate-max' and 'background-rate-min' on each node with "
-                + "'martletctl config set'")
+            message: "copying is limited to \(rates.idle) a second per node, and to between "
+                + "\(rates.min) and \(rates.max) while clients are served",
+            remedy: "raise 'stream-rate-max', or 'background-rate-max' and 'background-rate-min', "
+                + "on each node with 'martletctl config set'")
     }
 
     private static func wait(_ obstacle: MoveObstacle, _ topology: Topology) -> WaitReport {

@@ -188,6 +188,8 @@ extension Configuration {
         return streamRateMax ?? (isLowered ? backgroundRateMax : max(backgroundRateMax, 1 << 30))
     }
 
+    public var shownIdleStreamRate: String { ByteSize(0...Int.max).format(idleStreamRate) }
+
     /// The number of shards on a machine of `cores` cores.
     ///
     /// `auto` leaves half of the cores to fsync, compaction and the kernel's network stack; more

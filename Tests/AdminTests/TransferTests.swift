@@ -101,7 +101,7 @@ import Testing
     @Test func `every wait names its cause and what ends it`() throws {
         let topology = try #require(try growing().movingOn { _ in nil })
         var known = WaitReport.Circumstances()
-        known.rates = ("1mb", "8mb")
+        known.rates = ("1mb", "8mb", "1gb")
         func reasons(_ topology: Topology) -> [WaitReport.Reason] {
             WaitReport.all(in: topology, known).map(\.reason)
         }

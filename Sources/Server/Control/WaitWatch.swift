@@ -106,7 +106,10 @@ extension Reachability.State {
         known.hasLeader = hasLeader
         known.isManual = configuration.rebalance == .manual
         known.quorums = configuration.quorums
-        known.rates = (shown("background-rate-min"), shown("background-rate-max"))
+        known.rates = (
+            shown("background-rate-min"), shown("background-rate-max"),
+            configuration.shownIdleStreamRate
+        )
         return WaitReport.all(in: topology, known)
     }
 }
