@@ -295,7 +295,8 @@ def hints(programs, runner, report):
     more = [(now - then) * seconds / max(1, kept) * 1e6 for now, then in zip(cost, usual)]
     report.bullets([
         f"Hints that waited: {kept:,}; the node served {served:.2f} s after its start",
-        f"No hint left after {seconds_text(drained)}: {kept / seconds:,.0f} a second",
+        f"No hint left after {seconds_text(drained)}: {kept / seconds:,.0f} a second" if drained
+        else f"Hints were still waiting after {seconds:g} s, so the CPU time per hint is too low",
         "Of a sample of keys then: "
         + ", ".join(f"{count:,} {what}" for what, count in sorted(fates.items()))
         + f"; hints given up for want of room or time: {dropped:,}",
@@ -308,7 +309,8 @@ def hints(programs, runner, report):
         f"Away for {settings.away:g} s: everything there again", seconds_text(drained),
         f"< {CAUGHT_UP_SECONDS_MAX} s",
         drained is not None and drained < CAUGHT_UP_SECONDS_MAX and not missing)
-    usual_p99 = (before["p99"] + after["p99"]) / 2
+    # Unless delivery has finished, the last sample is not a healthy one.
+    usual_p99 = (before["p99"] + after["p99"]) / 2 if drained else before["p99"]
     ratio = during["p99"] / usual_p99 if usual_p99 else 0
     report.goal(
         "Clients' p99 while it catches up, to the mean of the healthy ones",
