@@ -82,6 +82,13 @@ import Testing
         throw Failure.nothingCompared
     }
 
+    private mutating func admits(_ partition: PartitionID) -> Bool {
+        let requester = PeerRequester(
+            node: Self.peer, link: LinkID(rawValue: 1), id: exchanges.requests.nextID,
+            header: PeerFrameHeader(epoch: context.routing.epoch))
+        return exchanges.admit(requester, to: partition, context)
+    }
+
     private enum Failure: Error { case nothingCompared }
 
     /// Clients write all the time, so there is hardly a moment at which roots are equal.
@@ -106,6 +113,36 @@ import Testing
                 #expect(context.routing.partitioning.partition(of: position) != partition)
             }
         }
+    }
+
+    @Test(arguments: [1, 2] as [UInt16])
+    mutating func `comparisons wait while either node receives a backlog of hints`(
+        receiver: UInt16
+    ) throws {
+        for _ in 0..<1000 {
+            exchanges.receive(.hintBacklog(NodeNumber(rawValue: receiver)), &store, &context)
+            #expect(questions(afterMs: 10).isEmpty)
+        }
+        let (_, partition) = try begin()
+        #expect(pair(partition)?.isUnderWay == true)
+    }
+
+    @Test mutating func `a backlog of hints delays comparisons only for so long`() {
+        let startNs = nowNs
+        repeat {
+            exchanges.receive(.hintBacklog(Self.peer), &store, &context)
+        } while questions(afterMs: 1000).isEmpty && nowNs < startNs + 2 * HintBacklogs.durationNsMax
+        #expect((nowNs - startNs) / HintBacklogs.durationNsMax == 1)
+    }
+
+    @Test mutating func `a node with a backlog of hints admits only unverified partitions`() {
+        let partition = PartitionID(rawValue: 0)
+        exchanges.receive(.hintBacklog(Self.peer), &store, &context)
+        #expect(admits(partition) == true)
+        exchanges.receive(.hintBacklog(context.routing.node), &store, &context)
+        #expect(admits(partition) == false)
+        context.routing.unverified.open(partition)
+        #expect(admits(partition) == true)
     }
 
     @Test mutating func `an answer that comes twice is none to the next question`() throws {

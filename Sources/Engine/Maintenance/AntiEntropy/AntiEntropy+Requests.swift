@@ -76,6 +76,8 @@ extension AntiEntropy {
         if requester.isPurge { return true }
         // Purged values must be dropped first, and only this replica can do that.
         if lags[partition]?.source != nil { return false }
+        // Only this node's own backlog counts: the requester may be unverified.
+        if awaitsHints(partition, context.routing.node, context) { return false }
         let nowNs = context.now.monotonicNs
         let own = running.firstIndex { $0.partition == partition && $0.exchange.isBelowRoot }
         if let own {

@@ -24,6 +24,8 @@ struct AntiEntropy: MaintenanceJob {
         case catchUpEnded(id: UInt64, isComplete: Bool)
         /// `KeyComparisons` has sent a peer what it lacked.
         case sent(RepairWork, PartitionID, to: NodeNumber)
+        /// The node, which may be this one, has taken a full chunk of hints.
+        case hintBacklog(NodeNumber)
     }
 
     enum Pending: Sendable {
@@ -52,6 +54,7 @@ struct AntiEntropy: MaintenanceJob {
     var requests = RequestTable<Pending>(.exchange)
     var running: [RunningExchange] = []
     var turns = ComparisonTurns()
+    private var backlogs = HintBacklogs()
     /// As other jobs have reported them. Looked up, never iterated.
     private(set) var lags: [PartitionID: PurgeLag] = [:]
     private var awaitedSinceNs: [PartitionID: UInt64] = [:]
@@ -94,7 +97,9 @@ struct AntiEntropy: MaintenanceJob {
             // One exchange at a time: what one replica has missed, the others usually have.
             let isTaken =
                 turns.isTaken(partition, nowNs) || running.contains { $0.partition == partition }
-            if isTaken, goesBelowRoot || !isMoving {
+            if awaitsHints(partition, pairs.all[cursor].peer, context) {
+                pairs.all[cursor].dueNs = nowNs + Self.retryNs
+            } else if isTaken, goesBelowRoot || !isMoving {
                 pairs.all[cursor].dueNs = nowNs + (isMoving ? Self.moveRetryNs : Self.retryNs)
             } else if goesBelowRoot {
                 beginExchange(cursor, &store, &context)
@@ -103,6 +108,16 @@ struct AntiEntropy: MaintenanceJob {
             }
             hasRoom = self.hasRoom
         }
+    }
+
+    /// Whether either replica is receiving a backlog of hints, and nothing waits for the comparison.
+    func awaitsHints(_ partition: PartitionID, _ peer: NodeNumber, _ context: ShardContext) -> Bool
+    {
+        let nowNs = context.now.monotonicNs
+        guard backlogs.contains(peer, nowNs) || backlogs.contains(context.routing.node, nowNs)
+        else { return false }
+        return context.routing.transfer(of: partition) == nil && lags[partition] == nil
+            && !context.routing.unverified.contains(partition)
     }
 
     private var hasRoom: Bool {
@@ -267,6 +282,7 @@ struct AntiEntropy: MaintenanceJob {
             }
         case .catchUpEnded(let id, let isComplete):
             finishCatchUp(id, isComplete: isComplete, &store, &context)
+        case .hintBacklog(let node): backlogs.noteFullChunk(for: node, nowNs)
         case .sent(let work, let partition, let node):
             if let index = pairs.index(of: partition, node) { pairs.all[index].work += work }
         }

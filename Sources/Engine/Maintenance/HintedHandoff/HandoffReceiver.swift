@@ -155,6 +155,11 @@ struct HandoffReceiver: MaintenanceJob {
             (handoff.next, handoff.fetches) = (handoff.next + 1, 0)
         }
         _ = remove(chunk)
+        if handoff.isHint, handoff.refused.isEmpty,
+            HintDelivery.isFull(count: handoff.entries.count, bytes: handoff.bytes)
+        {
+            outbox.post(.antiEntropy(.hintBacklog(context.routing.node)), &context)
+        }
         // The holder deletes a hint now, and it may have counted for a write's dw. Anti-entropy
         // deletes nothing, and finds the difference again if it is lost.
         var hold = Hold(batch: handoff.batch, isDurable: handoff.isHint)

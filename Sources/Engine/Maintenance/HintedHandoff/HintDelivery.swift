@@ -18,6 +18,13 @@ struct HintDelivery: Sendable {
     /// A chunk is one message, read and built in one pass of the holder's loop. At 1 µs per hint it
     /// delays clients by a tenth of a millisecond.
     static let chunkMax = ScanLimits(entriesMax: 96, bytesMax: 64 << 10)
+
+    /// Whether a chunk is so large that more hints are likely to follow. Stored hints are larger
+    /// than those sent, so half the bytes suffice.
+    static func isFull(count: Int, bytes: Int) -> Bool {
+        count >= chunkMax.entriesMax || count > 1 && bytes >= chunkMax.bytesMax / 2
+    }
+
     /// What a receiver allows in flight, including `Pacer.recordCost` for each record. Chunks wait
     /// to share an fsync, which should cover many. With many holders, each gets one or two chunks.
     static let windowBytesMin = 2 * chunkMax.bytesMax

@@ -251,7 +251,7 @@ struct HintedHandoff: MaintenanceJob {
                 outbox.post(.hintedHandoff(.settleStamps(chunk.hints[refusal.index].key)), &context)
             }
         }
-        var removed = 0
+        var (removed, removedBytes) = (0, 0)
         for (place, hint) in chunk.hints.enumerated() where !isKept[place] {
             var isUnchanged = store.hints.isUnchangedSinceRead(
                 hint.key, of: chunk.target, since: chunk.since)
@@ -261,10 +261,14 @@ struct HintedHandoff: MaintenanceJob {
             account.records -= 1
             account.bytes -= hint.size
             removed += 1
+            removedBytes += hint.size
         }
         if removed > 0 || account.dirtySinceMs > 0 {
             if account.records <= 0 { account.removeHints() }
             store.hints.keep(account, of: chunk.target, chunk.partition, &context)
+        }
+        if HintDelivery.isFull(count: removed, bytes: removedBytes) {
+            outbox.post(.antiEntropy(.hintBacklog(response.node)), &context)
         }
         context.counters.hintsDelivered += UInt64(removed)
         deliveries[index].delivered += UInt64(removed)
