@@ -14,6 +14,8 @@ public final class RocksDBStorage: StorageEngine {
     /// Free space is measured again after so many bytes were written: a sixteenth of the least
     /// floor, so that not even a burst between two ticks of the caller's timer passes it.
     static let spaceCheckBytes = 4 << 20
+    /// Little beside what is written between two measurements anyway.
+    static let reserveBatchBytes = spaceCheckBytes / 64
     /// What opening an existing directory may write besides its WAL: manifest, options, log.
     static let openBytes: UInt64 = 16 << 20
 
@@ -207,12 +209,23 @@ public final class RocksDBStorage: StorageEngine {
     public func write(
         _ batch: borrowing WriteBatch, mayStall: Bool
     ) throws(StorageError) -> WriteResult {
+        try write(batch, mayStall: mayStall, mayUseReserve: false)
+    }
+
+    public func writeIntoReserve(_ batch: borrowing WriteBatch) throws(StorageError) -> WriteResult
+    {
+        try write(batch, mayStall: false, mayUseReserve: batch.byteCount <= Self.reserveBatchBytes)
+    }
+
+    private func write(
+        _ batch: borrowing WriteBatch, mayStall: Bool, mayUseReserve: Bool
+    ) throws(StorageError) -> WriteResult {
         checkOpen()
         let bytes = batch.byteCount
         if bytesSinceSpaceCheck.add(bytes, ordering: .relaxed).newValue >= Self.spaceCheckBytes {
             try checkSpace(pendingBytes: UInt64(bytes))
         }
-        guard measuredSpace < .exhausted else { return .diskFull }
+        guard mayUseReserve || measuredSpace < .exhausted else { return .diskFull }
         let result = try handles.write(batch, mayStall: mayStall)
         // One that would have stalled tells nothing. Stored on a change only: the loops share it.
         if result != .wouldStall, isFlushMissing.load(ordering: .relaxed) != (result == .diskFull) {

@@ -29,6 +29,10 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// An error is final: the engine may no longer be trusted to write, and the process should end.
     func write(_ batch: borrowing WriteBatch, mayStall: Bool) throws(StorageError) -> WriteResult
 
+    /// Like `write` without stalling, but a small batch is written even if space is exhausted. For
+    /// the last batch that a caller has accepted before it saw that state.
+    func writeIntoReserve(_ batch: borrowing WriteBatch) throws(StorageError) -> WriteResult
+
     /// The bytes of an SST file with these records, which any node can ingest. Never on a loop.
     ///
     /// - Parameter chunks: at least one record. The keys ascend over all chunks.

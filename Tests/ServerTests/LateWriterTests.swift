@@ -35,4 +35,22 @@ import Testing
         #expect(!writer.isFull && !writer.isBusy)
         writer.shutdown()
     }
+
+    @Test func `many small batches hold clients back before the queue overflows`() throws {
+        let storage = MemoryStorage()
+        let writer = LateWriter(storage: storage, name: "late") { error in
+            Issue.record("\(error)")
+        }
+        storage.faults.space = .exhausted
+        #expect(try storage.checkSpace() == .exhausted)
+        for _ in 0..<LateWriter.waitingCountMax { writer.write(batch(bytes: 1)) {} }
+        #expect(!writer.isFull)
+        writer.write(batch(bytes: 1)) {}
+        #expect(writer.isFull)
+        storage.faults.space = .ample
+        #expect(try storage.checkSpace() == .ample)
+        #expect(eventually { !writer.isBusy })
+        #expect(!writer.isFull)
+        writer.shutdown()
+    }
 }

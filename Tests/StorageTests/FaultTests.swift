@@ -279,6 +279,11 @@ enum FullDisk {
             check(written < 1 << 16, "never gets exhausted")
         }
         check(storage.spaceState == .exhausted, "refused while not exhausted")
+        let large = Sample.batch(next..<next + 32, valueSize: 4096)
+        check(try storage.writeIntoReserve(large) == .diskFull, "a large batch used the reserve")
+        let small = Sample.batch(next..<next + 1, valueSize: 4096)
+        check(try storage.writeIntoReserve(small) == .written, "a small batch was refused")
+        next += 1
         try storage.flush()
 
         // Reads go on.

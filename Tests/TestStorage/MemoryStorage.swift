@@ -110,9 +110,20 @@ public final class MemoryStorage: StorageEngine {
     public func write(
         _ batch: borrowing WriteBatch, mayStall: Bool
     ) throws(StorageError) -> WriteResult {
+        try write(batch, mayStall: mayStall, mayUseReserve: false)
+    }
+
+    public func writeIntoReserve(_ batch: borrowing WriteBatch) throws(StorageError) -> WriteResult
+    {
+        try write(batch, mayStall: false, mayUseReserve: true)
+    }
+
+    private func write(
+        _ batch: borrowing WriteBatch, mayStall: Bool, mayUseReserve: Bool
+    ) throws(StorageError) -> WriteResult {
         let batch = copy batch
         return try withState { state throws(StorageError) in
-            if state.space == .exhausted { return .diskFull }
+            if state.space == .exhausted, !mayUseReserve { return .diskFull }
             if let error = state.faults.writeError { throw error }
             if state.faults.stallsWrites, !mayStall { return .wouldStall }
             let isCold = state.isCold

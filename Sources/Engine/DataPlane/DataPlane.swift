@@ -87,7 +87,8 @@ public struct DataPlane: Sendable {
             blocking.noteRoutingChange()
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
-        case .spaceChanged(let isLow): context.isSpaceLow = isLow
+        case .spaceChanged(let isLow, let isExhausted):
+            (context.isSpaceLow, context.isSpaceExhausted) = (isLow, isExhausted)
         case .diskBacklogChanged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
         case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):

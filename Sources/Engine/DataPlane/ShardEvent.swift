@@ -44,7 +44,8 @@ public enum ShardEvent: Sendable {
     case writesHeld(Bool)
     /// This upper bound of actor epochs, in ms, is now durable.
     case epochCeilingRaised(UInt64)
-    case spaceChanged(isLow: Bool)
+    /// `isExhausted`: no batch after the open one is written until space returns.
+    case spaceChanged(isLow: Bool, isExhausted: Bool = false)
     /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
     case diskBacklogChanged(storingMax: Int)
     /// This node's wall clock has entered or left the allowed drift.

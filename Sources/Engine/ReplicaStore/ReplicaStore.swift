@@ -342,6 +342,7 @@ struct ReplicaStore: Sendable {
         _ incoming: Object, _ record: [UInt8]?, _ change: ObjectChange, handle: CacheHandle,
         _ isFetched: Bool, _ context: inout ShardContext
     ) -> StoreRefusal? {
+        if context.isSpaceExhausted, !isFetched { return .diskFull }
         if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs),
             !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
         {

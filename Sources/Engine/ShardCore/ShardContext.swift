@@ -25,6 +25,8 @@ struct ShardContext: Sendable {
     /// Counts the passes of the event loop.
     var pass: UInt64 = 0
     var isSpaceLow = false
+    /// No batch is written, so whatever waits for one would time out.
+    var isSpaceExhausted = false
     var feed = FeedInterest.none
     private var timeouts = PeerTimeouts()
 

@@ -12,6 +12,7 @@ final class LateWriter: Sendable {
     private let storage: any StorageEngine
     private let failed: @Sendable (StorageError) -> Void
     private let waitingBytes = Atomic<Int>(0)
+    private let waitingCount = Atomic<Int>(0)
     private let writingBytes = Atomic<Int>(0)
     private let written = Atomic<UInt64>(0)
     private let isStopping = Atomic<Bool>(false)
@@ -19,6 +20,8 @@ final class LateWriter: Sendable {
     /// A shard that has this much waiting behind the batch that is being written takes no more
     /// commands: two memtables' worth.
     static let waitingBytesMax = 32 << 20
+    /// The same for many small batches. The queue has room for those of work already admitted.
+    static let waitingCountMax = 16_384
 
     init(
         storage: any StorageEngine, name: String,
@@ -26,7 +29,7 @@ final class LateWriter: Sendable {
     ) {
         self.storage = storage
         self.failed = failed
-        worker = WorkerPool(name: name, threads: 1, queueMax: 65_536)
+        worker = WorkerPool(name: name, threads: 1, queueMax: 4 * Self.waitingCountMax)
     }
 
     /// Batches written so far.
@@ -36,6 +39,7 @@ final class LateWriter: Sendable {
     var isBusy: Bool { waitingBytes.load(ordering: .acquiring) > 0 }
     var isFull: Bool {
         queuedBytes - writingBytes.load(ordering: .relaxed) > Self.waitingBytesMax
+            || waitingCount.load(ordering: .relaxed) > Self.waitingCountMax
     }
 
     /// Writes `batch` after all before it. `done` is called when it is written; never, when the
@@ -43,6 +47,7 @@ final class LateWriter: Sendable {
     func write(_ batch: WriteBatch, done: @escaping @Sendable () -> Void) {
         let size = batch.byteCount
         waitingBytes.wrappingAdd(size, ordering: .acquiringAndReleasing)
+        waitingCount.wrappingAdd(1, ordering: .relaxed)
         let isAccepted = worker.submit { [self] in
             writingBytes.store(size, ordering: .relaxed)
             do throws(StorageError) {
@@ -56,6 +61,7 @@ final class LateWriter: Sendable {
             }
             writingBytes.store(0, ordering: .relaxed)
             waitingBytes.wrappingSubtract(size, ordering: .acquiringAndReleasing)
+            waitingCount.wrappingSubtract(1, ordering: .relaxed)
             written.wrappingAdd(1, ordering: .relaxed)
             done()
         }

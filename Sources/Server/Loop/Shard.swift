@@ -264,7 +264,6 @@ final class Shard {
                 if index == 0, liveness != .suspect { clients.invalidateEverything() }
             case .peerLinkClosed(let node): control?.detector.apply(.linkClosed(node))
             case .peerTimedOut(let node): control?.detector.apply(.peerTimedOut(node))
-            case .space(let isLow): apply(.spaceChanged(isLow: isLow))
             case .expiryFound(let key): apply(.expiryFound(key))
             case .control(let node, let bytes): _ = peers.send(.control(bytes), to: node)
             case .controlReceived(let bytes, let node, let link):
@@ -446,6 +445,7 @@ final class Shard {
             pass.noteClosed(number)
             swap(&batch, &closed)
             write(number)
+            noteSpace()
             drainIntake()
         }
     }
@@ -463,11 +463,29 @@ final class Shard {
     /// Whether RocksDB has refused a batch, and what came after it is not written yet.
     private var isDiskBehind = false
 
+    /// What the data plane knows of the free space.
+    private var space = SpaceState.ample
+    /// The last batch with writes that were accepted before space was known to be exhausted. Their
+    /// coordinators would time out if it waited for space.
+    private var lastReserveBatch = UInt64.max
+
+    private func noteSpace() {
+        let state = services.storage.spaceState
+        guard state != space else { return }
+        space = state
+        apply(.spaceChanged(isLow: state != .ample, isExhausted: state == .exhausted))
+        lastReserveBatch = state == .exhausted ? pass.closedBatch + 1 : .max
+    }
+
     private func write(_ number: UInt64) {
         let late = services.lateWriters[index]
         if late.isBusy || closed.byteCount >= Self.batchBytesMax { return writeLate(number, late) }
         do throws(StorageError) {
-            switch try services.storage.write(closed, mayStall: false) {
+            let result =
+                number <= lastReserveBatch
+                ? try services.storage.writeIntoReserve(closed)
+                : try services.storage.write(closed, mayStall: false)
+            switch result {
             case .written:
                 unsyncedWrites += closed.count
                 closed.clear()
@@ -596,6 +614,7 @@ final class Shard {
     }
 
     private func ticked() {
+        noteSpace()
         peers.ticked()
         peerCalls.ticked(nowNs: loop.now.monotonicNs)
         tickDataPlane()

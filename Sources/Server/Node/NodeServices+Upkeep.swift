@@ -70,10 +70,6 @@ extension NodeServices: UpkeepServices {
 
     func noteReclaim() { reclaims.wrappingAdd(1, ordering: .relaxed) }
 
-    func tellSpace(isLow: Bool) {
-        for mailbox in mailboxes { mailbox.send(.space(isLow: isLow)) }
-    }
-
     func tellExpiry(of key: ObjectKey) {
         let mailbox = mailboxes[shard(of: key.position)]
         if mailbox.count < Shard.mailboxCommandsMax { mailbox.send(.expiryFound(key)) }

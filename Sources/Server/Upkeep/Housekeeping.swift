@@ -32,8 +32,7 @@ final class Housekeeping: Sendable {
     /// Until when none of them is rewritten, so that clients notice little.
     let leftoversRestNs = Atomic<UInt64>(0)
     private let facts: NodeFacts
-    /// What the shards were told last. The storage's own state may have changed in between: it
-    /// measures the space by itself, too.
+    /// What was logged last. The storage also measures the space by itself.
     private let toldLow = Atomic<Bool>(false)
     /// How many failures of the storage's own work were logged.
     private let toldFailures = Atomic<UInt64>(0)
@@ -93,7 +92,6 @@ final class Housekeeping: Sendable {
                 services.log.info(
                     "disk space is available again: writes resume", ["free_bytes": free])
             }
-            services.tellSpace(isLow: isLow)
         } catch {
             services.log.error(
                 "cannot determine the free disk space", ["reason": .describing(error)])

@@ -61,7 +61,6 @@ protocol UpkeepServices: AnyObject, Sendable {
     func renewActors() -> Bool
     /// A partition's space was got back.
     func noteReclaim()
-    func tellSpace(isLow: Bool)
     /// Has a key looked at that is past its deadline. A loop that is behind gets it another time.
     func tellExpiry(of key: ObjectKey)
     /// By how much the keys of each partition have changed since the start, by shard.

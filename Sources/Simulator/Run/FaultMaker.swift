@@ -307,8 +307,11 @@ final class FaultMaker {
             cluster[node].diskSlowness = Int.random(in: 2...20, using: &random)
             plan(.quicken(node), upToMs: random.oneIn(3) ? Self.lagMsMax : 1000)
         case .nearlyFull:
+            // Every other node refuses as if it had no space at all.
+            let isExhausted = node % 2 == 1
             for shard in 0..<cluster.shardCount(node) {
-                cluster.post(.spaceChanged(isLow: true), to: node, shard: shard)
+                cluster.post(
+                    .spaceChanged(isLow: true, isExhausted: isExhausted), to: node, shard: shard)
             }
             plan(.space(node), upToMs: 800)
         default: return false

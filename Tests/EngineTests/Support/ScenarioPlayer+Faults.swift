@@ -80,7 +80,9 @@ extension ScenarioPlayer {
             if cluster.options.acknowledgesDurable { cluster.sync(node) }
         case ("space", let state):
             for shard in 0..<cluster.shardCount(node) {
-                cluster.post(.spaceChanged(isLow: state == "low"), to: node, shard: shard)
+                cluster.post(
+                    .spaceChanged(isLow: state != "ample", isExhausted: state == "exhausted"),
+                    to: node, shard: shard)
             }
         case ("forget", ""): cluster[node].disk.forgetAll()
         case ("forget", let key):

@@ -36,7 +36,7 @@ import MartletRESP
 ///                                 an admin sets a keyspace at this node, or unsets it when
 ///                                 nothing is given
 ///     disk NODE hold|write|sync|free    batches wait; are written; are synced; wait no more
-///     space NODE low|ample
+///     space NODE low|exhausted|ample
 ///     forget NODE [KEY]           the disk of a stopped node loses a record, or all
 ///     damage NODE KEY             the same, but one bit is flipped
 ///     skew NODE MS                its wall clock is ahead by so much

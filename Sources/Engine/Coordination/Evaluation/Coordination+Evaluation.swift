@@ -27,6 +27,11 @@ extension Coordination {
         _ evaluation: consuming Evaluation, for command: PendingCommand, _ handle: CacheHandle,
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if context.isSpaceExhausted, Self.needsDisk(evaluation, handle, store, context),
+            refuseOnFullDisk(command.request, &context)
+        {
+            return
+        }
         switch consume evaluation {
         case .write(let reply, let mutation):
             write(mutation, reply, for: command, handle, replicas, &store, &context)
@@ -53,5 +58,15 @@ extension Coordination {
             if injected(.repliesBeforeSync) { hold.isDurable = false }
             respond(to: origin, reply, after: context.batches.left(of: hold), &context)
         }
+    }
+
+    /// Whether the reply has to wait for a batch.
+    @inline(never)
+    private static func needsDisk(
+        _ evaluation: Evaluation, _ handle: CacheHandle, _ store: ReplicaStore,
+        _ context: ShardContext
+    ) -> Bool {
+        if case .write = evaluation { return true }
+        return store.batch(of: handle) > context.batches.written
     }
 }

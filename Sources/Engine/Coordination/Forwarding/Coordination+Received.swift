@@ -35,6 +35,11 @@ extension Coordination {
             guard !isLeaving else {
                 return refuse(request, CoordinationError.topologyChanging, .leaving, &context)
             }
+            if context.isSpaceExhausted, request.operation.kind != .read,
+                refuseOnFullDisk(request, &context)
+            {
+                return
+            }
             request.beginByNs = consistency.beginByNs
             if request.beginByNs < .max {
                 forwarding.latestBeginNs = max(forwarding.latestBeginNs, request.beginByNs)
@@ -44,5 +49,19 @@ extension Coordination {
         case .plan, .session:
             respond(to: origin, .error("ERR a command without a key was forwarded"), &context)
         }
+    }
+
+    /// Refuses a forwarded command that would wait for a batch while none is written, so that its
+    /// sender tries another replica. A transaction that has begun here can only continue here.
+    @inline(never)
+    mutating func refuseOnFullDisk(_ request: Request, _ context: inout ShardContext) -> Bool {
+        guard Self.canRunElsewhere(request) else { return false }
+        refuse(request, CoordinationError.diskFull, .diskFull, &context)
+        return true
+    }
+
+    static func canRunElsewhere(_ request: Request) -> Bool {
+        guard case .peer = request.origin else { return false }
+        return request.operation.transactionStep == nil || request.claim != nil
     }
 }

@@ -21,6 +21,13 @@ extension Coordination {
     ) -> Bool {
         let (head, queue) = (queues.head(of: lane), queues[lane].queue)
         let (key, nowNs) = (queues[queue].key, context.now.monotonicNs)
+        // The round's messages would wait for the key's batch.
+        if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
+            Self.canRunElsewhere(queues[head].command.request)
+        {
+            refuse(dequeue(head).request, CoordinationError.diskFull, .diskFull, &context)
+            return false
+        }
         let logged =
             logs.all.isEmpty ? nil : consistency(ofLogged: queues[head].command.request, &context)
         let consistency = logged ?? queues[head].command.request.consistency

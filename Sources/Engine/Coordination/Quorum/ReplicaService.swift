@@ -77,6 +77,12 @@ enum ReplicaService {
         _ fingerprint: UInt64, _ id: UInt64, handle: CacheHandle, link: LinkID,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        // The response would wait for space, and the coordinator can ask another replica.
+        if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
+            BackgroundRequestKind(of: id) == nil
+        {
+            return context.refuse(id, .diskFull, link)
+        }
         context.counters.replicaReads += 1
         var isDurable = context.settings.acknowledgesDurable
         if injected(.checksBeforeSync) { isDurable = false }

@@ -195,7 +195,7 @@ struct HintStore: Sendable {
             return .clock
         }
         if receipt?.isLocalWrite == false, context.isSpaceLow,
-            object.isLive(nowMs: context.now.wallMs)
+            context.isSpaceExhausted || object.isLive(nowMs: context.now.wallMs)
         {
             return .diskFull
         }
