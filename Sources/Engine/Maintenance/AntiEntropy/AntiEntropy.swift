@@ -110,7 +110,7 @@ struct AntiEntropy: MaintenanceJob {
         }
     }
 
-    /// Whether either replica is receiving a backlog of hints, and nothing waits for the comparison.
+    /// Whether either replica is receiving a backlog of hints, and the comparison is not urgent.
     func awaitsHints(_ partition: PartitionID, _ peer: NodeNumber, _ context: ShardContext) -> Bool
     {
         let nowNs = context.now.monotonicNs
