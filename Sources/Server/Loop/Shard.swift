@@ -474,7 +474,8 @@ final class Shard {
         guard state != space else { return }
         space = state
         apply(.spaceChanged(isLow: state != .ample, isExhausted: state == .exhausted))
-        lastReserveBatch = state == .exhausted ? pass.closedBatch + 1 : .max
+        let lastAccepted = pass.closedBatch + (dataPlane.readHasOpenBatch() ? 1 : 0)
+        lastReserveBatch = state == .exhausted ? lastAccepted : .max
     }
 
     private func write(_ number: UInt64) {
