@@ -78,6 +78,21 @@ extension Cluster {
         }
     }
 
+    /// Sweeps only the records that still have an expired payload. Returns whether there are any.
+    func sweepExpired() -> Bool {
+        var isFound = false
+        for node in members {
+            let (nowMs, sharding) = (now(node.index).wallMs, sharding(of: node.index))
+            for key in node.disk.keys {
+                let object = node.disk.records[key].flatMap { try? Object(decoding: $0) }
+                guard object?.wantsExpiry(nowMs: nowMs) == true else { continue }
+                post(.expiryFound(key), to: node.index, shard: sharding.shard(of: key.position))
+                isFound = true
+            }
+        }
+        return isFound
+    }
+
     /// Elections that any node has started.
     var electionCount: Int {
         nodes.reduce(pastElections) { $0 + elections(of: $1.index) }

@@ -367,8 +367,12 @@ final class Simulation {
         scanner.finish()
         for index in 1...cluster.nodes.count { cluster.sweep(index) }
         cluster.wait(ms: 500)
+        // A shard that had no room for a key's load leaves it to a later sweep.
+        for _ in 0..<Self.sweepsMax where cluster.sweepExpired() { cluster.wait(ms: 50) }
         if comesToRest() { scanner.countKeys() }
     }
+
+    private static let sweepsMax = 20
 
     private func reunites() -> Bool {
         var waitedMs = 0
