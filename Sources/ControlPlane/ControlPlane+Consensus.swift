@@ -121,8 +121,9 @@ extension ControlPlane {
     /// Decides whose answers a node in doubt waits for: not those of members that have left.
     mutating func chooseWitnesses(now: Now) {
         guard !raft.isSure, let topology = member.topology else { return }
-        // A salvage keeps only the log's snapshot, which may be from before the others joined.
-        if raft.electorate.voters == [raft.node], raft.last.index < topology.epoch {
+        // The log may not name the others: a member becomes a learner one entry after it has
+        // joined, and a salvage keeps only the snapshot.
+        if raft.electorate.voters == [raft.node] {
             raft.consult(topology.activeMembers.map(\.number))
         }
         // The only voter has lost its log. A learner has it, but waits until it is asked.

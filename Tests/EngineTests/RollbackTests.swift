@@ -259,6 +259,45 @@ import Testing
         }
     }
 
+    @Test func `a restored only voter waits for a member that is no learner yet`() throws {
+        let cluster = try makeCluster(nodes: 1)
+        cluster.addNode()
+        cluster.governance.join(2, at: 1)
+        try wait(cluster) { cluster[1].disk.facts.topology?.members.count == 2 }
+        var backup = backUp(1, cluster)
+        let log = backup.facts.consensus
+        backup.facts.consensus = RaftStored(
+            ballot: log.ballot, snapshot: log.snapshot,
+            entries: Array(log.entries.prefix { $0.payload.electorate == nil }))
+        let lastIndex = try #require(backup.facts.consensus.entries.last?.index)
+        try #require(lastIndex >= backup.facts.topology?.epoch ?? .max)
+        cluster.agreement.isSuspended = true
+        for node in 1...2 where cluster[node].isRunning { cluster.stop(node) }
+        cluster.putBack(1, to: backup)
+        cluster.start(1)
+        cluster.wait(ms: 15_000)
+        #expect(cluster.governance.status(of: 1)?.isLeader == false)
+    }
+
+    @Test func `an empty partition regains its watermark after an unnoticed rollback`() throws {
+        let cluster = try makeCluster(nodes: 2) { $0.n = 2 }
+        var empty = backUp(1, cluster)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let full = backUp(2, cluster)
+        run({ "DEL \($0)" }, at: 1, cluster)
+        try wait(cluster) { cluster.members.allSatisfy { $0.disk.keys.isEmpty } }
+        cluster.stop(1)
+        empty.facts = cluster[1].disk.facts
+        cluster[1].disk = empty
+        cluster.start(1)
+        cluster.wait(ms: 15_000)
+        cluster.stop(2)
+        cluster.putBack(2, to: full)
+        cluster.start(2)
+        cluster.wait(ms: 15_000)
+        #expect(cluster.members.allSatisfy { $0.disk.gaps.isEmpty && $0.disk.keys.isEmpty })
+    }
+
     @Test func `the topology can change again after every log has lost its entries`() throws {
         let cluster = try makeCluster(nodes: 1)
         var salvaged = cluster[1].disk.facts.consensus

@@ -97,5 +97,11 @@ enum RegressionSeeds {
         2_200_001_194,
         // A transaction got a lock that it had requested before its driver restarted.
         2_400_000_345,
+        // After an unnoticed rollback, an empty partition never regained its purge watermark.
+        2_400_001_382,
+        // A restored only voter did not wait for a member that its log had not made a learner.
+        2_400_001_880,
+        // The run swept only once, although a shard had no room for the loads.
+        2_400_001_932,
     ]
 }

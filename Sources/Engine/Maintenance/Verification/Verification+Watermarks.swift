@@ -23,8 +23,11 @@ extension Verification {
     @inline(__always) var isSettled: Bool { checks.isEmpty }
 
     /// The shard has started with these partitions, or has found that they are unverified.
+    ///
+    /// - Parameter empty: further partitions, which have neither records nor a watermark.
     mutating func beginChecks(
-        _ partitions: [PartitionID], _ trees: Forest, _ context: inout ShardContext
+        _ partitions: [PartitionID], empty: [PartitionID] = [], _ trees: Forest,
+        _ context: inout ShardContext
     ) {
         if injected(.mergesThePast) { return }
         // Waiting for watermarks would also bring the current topology.
@@ -35,6 +38,9 @@ extension Verification {
             let former = checks[partition]
             checks[partition] = WatermarkCheck(
                 lag: former?.lag, isBlocking: former?.isBlocking ?? false)
+        }
+        for partition in empty where !context.routing.isAlone && checks[partition] == nil {
+            checks[partition] = WatermarkCheck(wasEmpty: true)
         }
         graceEndNs = context.now.monotonicNs + Self.graceNs
         reviewChecks(trees, &context)
@@ -121,7 +127,7 @@ extension Verification {
     }
 
     private func awaits(_ node: NodeNumber, _ partition: PartitionID, _ routing: Routing) -> Bool {
-        guard let check = checks[partition] else { return false }
+        guard let check = checks[partition], !check.wasEmpty else { return false }
         return check.isBlocking
             || !check.heard.contains(node) && !routing.unverified.contains(partition)
                 && routing.others(of: partition).contains(node)
@@ -177,7 +183,9 @@ extension Verification {
             let (partition, partitioning) = context.routing.partitioning.meaning(of: name),
             partitioning == context.routing.partitioning
         else { return }
-        if !context.confirmation.mayBeBehindPurge(partition),
+        // The response to a request from the start may be older than a move's fence.
+        let isFromStart = checks[partition].map { $0.wasEmpty && !$0.heard.contains(response.node) }
+        if isFromStart != true, !context.confirmation.mayBeBehindPurge(partition),
             !awaits(response.node, partition, context.routing)
         {
             outbox.post(

@@ -48,7 +48,12 @@ struct Verification: MaintenanceJob {
         let (all, trees) = (context.routing.partitioning.all, store.trees.whole)
         for partition in all { store.passWatermark(of: partition, &context) }
         let purged = all.filter { context.isOfThisShard($0) && trees.watermarkMs(of: $0) > 0 }
-        beginChecks(trees.inUse + purged, store.trees, &context)
+        let used = Set(trees.inUse + purged)
+        let empty = all.filter {
+            context.isOfThisShard($0) && !used.contains($0)
+                && context.routing.holders(of: $0).contains(context.routing.node)
+        }
+        beginChecks(trees.inUse + purged, empty: empty, store.trees, &context)
     }
 
     /// The disk marks these partitions as unverified.

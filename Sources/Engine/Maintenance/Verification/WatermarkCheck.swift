@@ -31,6 +31,9 @@ struct WatermarkCheck: Sendable {
     var lag: PurgeLag?
     /// Whether client commands wait for it.
     var isBlocking = false
+    /// The partition had nothing to spread, so nothing waits for the reports. They are needed only
+    /// to regain a watermark that a rollback has lost: another replica may be restored next.
+    var wasEmpty = false
 
     /// Whether what the node lacks of its keys was deleted: not so while it is receiving more.
     static func mayBeSource(_ node: NodeNumber, _ partition: PartitionID, _ routing: Routing)
@@ -76,7 +79,7 @@ struct WatermarkCheck: Sendable {
             let isWaiting =
                 unheard.contains { routing.canReach($0) || awaited.contains($0) }
                 || isStarting && !others.isEmpty && unheard.count == others.count
-            lag = isWaiting ? .unknown : nil
+            lag = isWaiting && (isUnverified || !wasEmpty) ? .unknown : nil
         }
         isBlocking = lag != nil && !isUnverified
         return unheard
