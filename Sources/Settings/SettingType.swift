@@ -235,7 +235,7 @@ struct Automatic<Base: SettingType>: SettingType {
     var rule: String { word.isEmpty ? "\(base.rule), or empty" : "\(word), or \(base.rule)" }
 
     func parse(_ text: String) -> Base.Value?? {
-        if text == word { return .some(nil) }
+        if text.lowercased() == word { return .some(nil) }
         return base.parse(text).map { .some($0) }
     }
 

@@ -78,7 +78,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (nil, "auto", 1 << 30), ("127mb", "auto", 127 << 20), ("2gb", "auto", 2 << 30),
+        (nil, "auto", 1 << 30), ("127mb", "auto", 127 << 20), ("2gb", "AUTO", 2 << 30),
         (nil, "5mb", 5 << 20), ("20mb", "3gb", 3 << 30),
     ])
     func `idle streams follow a lowered background rate`(
