@@ -106,4 +106,19 @@ import Testing
         }
         #expect(scans == 2 * chunks && findings.isEmpty)
     }
+
+    @Test func `a partition that is being streamed does not delay the count of others`() throws {
+        let topology = try TopologyStore.shared.topology(Cluster.Options())
+        let (node, partitioning) = (NodeNumber(rawValue: 1), topology.partitioning)
+        let settings = ShardSettings(
+            node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
+        var context = ShardContext(settings, Routing(node: node, topology))
+        var trees = Trees(partitioning, loop: 0, loops: 1)
+        let (streamed, other) = (PartitionID(rawValue: 3), PartitionID(rawValue: 5))
+        trees.seal(streamed)
+        trees.invalidate(partitioning.positions(of: streamed).lowerBound)
+        trees.invalidate(partitioning.positions(of: other).lowerBound)
+        let scan = nextScan(&trees, &context)
+        #expect(scan?.from == RecordKey.first(at: partitioning.positions(of: other).lowerBound))
+    }
 }

@@ -364,7 +364,7 @@ struct Trees: Sendable {
     ) {
         if recount == nil {
             scrubStartNs = nil
-            if let next = uncounted.first {
+            if let next = uncounted.first(where: { !sealed.contains($0) }) {
                 recount = makeRecount(of: next)
             } else if let next = corrupt.popLast() {
                 recount = makeRecount(of: next)
