@@ -103,5 +103,7 @@ enum RegressionSeeds {
         2_400_001_880,
         // The run swept only once, although a shard had no room for the loads.
         2_400_001_932,
+        // A change that only reordered replicas released the locks of a prepared transaction.
+        2_500_001_029,
     ]
 }

@@ -259,6 +259,8 @@ extension Coordination {
     ) {
         guard change.isFlush || !change.isMove else { return }
         for branch in sortedBranches where change.concerns(branch.key.position) {
+            // Its transaction may still commit, and must keep its locks until then.
+            if change.onlyReorders(branch.key.position) { continue }
             endBranch(of: branch.key, mayCommit: true, &store, &context)
         }
     }

@@ -107,6 +107,13 @@ struct Routing: Sendable {
         var widens = false
         var narrows = false
         var hasDepartures = false
+        /// Concerned partitions whose replicas only change their order. Looked up, never iterated.
+        fileprivate var reordered: Set<PartitionID> = []
+
+        /// Whether the same nodes keep the same data.
+        func onlyReorders(_ position: Position) -> Bool {
+            !isFlush && reordered.contains(partitioning.partition(of: position))
+        }
 
         func concerns(_ partition: PartitionID) -> Bool { partitions[partition.index] }
 
@@ -172,6 +179,10 @@ struct Routing: Sendable {
             return next.leaver == node
                 || !after.replicas(of: next.partition).prefix(place + 1).contains(node)
         }.map(\.partition)
+        let reordered = partitioning.all.filter {
+            isChanged[$0.index] && table.replicas(of: $0) != after.replicas(of: $0)
+                && after.hasSameReplicas(of: $0, as: table)
+        }
         let departedCount = departed.count
         departed = topology.departed
         let change = Change(
@@ -181,7 +192,7 @@ struct Routing: Sendable {
             demoted: demoted,
             widens: partial.contains { $0.stage == .announced && $0.newcomer == node },
             narrows: partial.contains { $0.stage == .dropping && $0.leaver == node },
-            hasDepartures: departed.count > departedCount)
+            hasDepartures: departed.count > departedCount, reordered: Set(reordered))
         transfers = topology.transfers
         isPaused = topology.plan?.state == .paused
         fences = topology.fences
