@@ -3,10 +3,12 @@ import MartletEssentials
 import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
+import MartletPlacement
 import MartletRecords
 import Testing
 
 @testable import MartletEngine
+@testable import MartletSimulator
 
 /// Whom hints go to when the node they were kept for is no longer what it was.
 @Suite struct HintTargetTests {
@@ -182,5 +184,31 @@ import Testing
                 record: makeRecord()))
         #expect(replica.answers == [.refused(id: 5, .notReplica)])
         #expect(replica.hints.isEmpty)
+    }
+
+    @Test func `a dirty partition that is not shared is listed only while its node is away`() throws
+    {
+        var options = Cluster.Options()
+        options.nodes = 5
+        var replica = try Replica(options: options)
+        let (placement, own) = (replica.topology.placement, NodeNumber(rawValue: 1))
+        let all = placement.partitioning.all
+        let account = HintAccounts.Account(dirtySinceMs: 1)
+        replica.apply(
+            .hintsFound(
+                all.map {
+                    HintAccountRecord(
+                        target: Self.target, partition: placement.partitioning.name(of: $0),
+                        value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1)))
+                }))
+        replica.wait(ms: 2000)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.dirty == Array(all))
+        replica.openLinks()
+        replica.wait(ms: 2000)
+        let shared = all.filter {
+            Set(placement.replicas(of: $0)).isSuperset(of: [own, Self.target])
+        }
+        #expect(shared.count < all.count)
+        #expect(replica.plane.maintenanceStatus.hintStatistics.first?.dirty == shared)
     }
 }

@@ -10,7 +10,8 @@ extension Subcommand {
             node holds its own hints: query the others with --admin. 'waiting' means that the member
             is unreachable, 'pausing' that it refused some hints and delivery will be retried. Dirty
             partitions lost hints to hint-bytes-max or hint-age-max, and are stale on that member
-            until anti-entropy repairs them.
+            until anti-entropy repairs them. A node that does not share the partition stops listing it
+            when the member is back: 'repair' on the partition's replicas shows the rest.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)

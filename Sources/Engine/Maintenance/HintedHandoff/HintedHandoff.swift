@@ -78,6 +78,21 @@ struct HintedHandoff: MaintenanceJob {
         nextSecondNs = nowNs + 1_000_000_000
         for index in deliveries.indices { deliveries[index].secondPassed() }
         store.hints.enforceAge(&context)
+        for target in targets { clearUnsharedDirty(of: target, &store, &context) }
+    }
+
+    /// This node never compares a partition that it does not share with the target. Once the target
+    /// is back, the partition's own replicas repair it and report on that.
+    private func clearUnsharedDirty(
+        of target: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard context.routing.canReach(target) || !context.routing.members.contains(target)
+        else { return }
+        for partition in store.hints.accounts.dirty(of: target) {
+            let holders = context.routing.holders(of: partition)
+            if holders.contains(target), holders.contains(context.routing.node) { continue }
+            store.hints.clearDirty(target, partition, &context)
+        }
     }
 
     /// Reads the next chunk if the window has room for it, or else ends a pass that is complete.
@@ -284,7 +299,7 @@ struct HintedHandoff: MaintenanceJob {
         switch notice {
         case .localResponse(let response): receive(response, &store, &context)
         case .settleStamps(let key): store.hints.carryOut(.settle, key, &context)
-        case .foundEqual(let node, let partition): store.hints.noteEqual(node, partition, &context)
+        case .foundEqual(let node, let partition): store.hints.clearDirty(node, partition, &context)
         }
     }
 

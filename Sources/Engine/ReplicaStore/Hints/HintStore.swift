@@ -430,8 +430,8 @@ struct HintStore: Sendable {
         }
     }
 
-    /// Clears the dirty flag after anti-entropy has found the replicas equal.
-    mutating func noteEqual(
+    /// Anti-entropy has found the replicas equal, or only other nodes can compare them.
+    mutating func clearDirty(
         _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
         var account = accounts.account(target, partition)
