@@ -67,9 +67,9 @@ extension Setting {
             "free disk space below which writes are rejected",
             """
             Clients then get -DISKFULL for writes, while reads and deletes continue. Writes resume
-            as soon as there is space. Leave room for the log and for compaction, which needs space
-            in order to free some: at least twice 'memory'. On a completely full disk RocksDB aborts
-            the process.
+            as soon as there is space. A reserve for the WAL, flushes and compactions comes on top:
+            5.5 times the memtables' share of 'memory', plus the size of the data up to the largest
+            compaction. With less than the reserve free, the node stores nothing at all.
             """),
     ]
 }

@@ -117,9 +117,7 @@ extension ClusterScenarios.DiskFullScenarios {
         for index in 0..<20 {
             #expect(try cluster[index % 2].call("SET", "key:\(index)", "2") == .ok)
             #expect(try cluster[(index + 1) % 2].call("GET", "key:\(index)") == .bulk("2"))
-            // It cannot store what it has missed, so it does not show it; but it answers.
-            let reply = try full.call("GET", "key:\(index)")
-            #expect(reply == .bulk("2") || reply.isError("DISKFULL"))
+            #expect(try full.call("GET", "key:\(index)") == .bulk("2"))
         }
         #expect(full.isRunning)
         try disk?.empty()

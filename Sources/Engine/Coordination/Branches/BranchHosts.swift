@@ -15,6 +15,12 @@ struct BranchHosts: Sendable {
     /// Looked up and never iterated.
     private var hosts: [ObjectKey: (id: TransactionID, node: NodeNumber)] = [:]
 
+    /// Until when new branches avoid a node that had no space for one. Looked up, never iterated.
+    private var fullUntilNs: [NodeNumber: UInt64] = [:]
+    private static let fullNs: UInt64 = 5_000_000_000
+
+    func isFull(_ node: NodeNumber, nowNs: UInt64) -> Bool { nowNs < fullUntilNs[node] ?? 0 }
+
     func host(for request: Request) -> NodeNumber? {
         if injected(.reroutesSteps) { return nil }
         guard request.mayBeForwarded, let step = request.operation.transactionStep,
@@ -23,7 +29,7 @@ struct BranchHosts: Sendable {
         return host.node
     }
 
-    mutating func note(_ reply: Reply, to request: Request, from node: NodeNumber) {
+    mutating func note(_ reply: Reply, to request: Request, from node: NodeNumber, nowNs: UInt64) {
         guard let step = request.operation.transactionStep else { return }
         switch step.kind {
         case .begin:
@@ -32,7 +38,9 @@ struct BranchHosts: Sendable {
             hosts[request.key] = (step.id, node)
         case .commit: if !reply.isError { forget(request) }
         case .release: forget(request)
-        case .run, .prepare: break
+        case .run:
+            if reply.errorLine?.code == "DISKFULL" { fullUntilNs[node] = nowNs + Self.fullNs }
+        case .prepare: break
         }
     }
 

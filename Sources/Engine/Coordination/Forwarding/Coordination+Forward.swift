@@ -70,14 +70,20 @@ extension Coordination {
         }
         // A slot's transactions are isolated only at one coordinator.
         if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
-        var best: NodeNumber?
+        let isBegin = queues[id].command.request.locking == .claims
+        var (best, full): (NodeNumber?, NodeNumber?)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
             guard node != slow, !forwarding.hasRefused(queues[id].forward, node) else { continue }
+            // Only as a last resort: it still takes transactions that add no data.
+            if isBegin, forwarding.branchHosts.isFull(node, nowNs: context.now.monotonicNs) {
+                full = full ?? node
+                continue
+            }
             if node == preferred { return node }
             best = best ?? node
         }
-        return best
+        return best ?? full
     }
 
     /// The command's partition, if its key is linearizable.
@@ -161,7 +167,8 @@ extension Coordination {
         let origin = queues[id].command.request.origin
         if case .reply(let reply) = parser.next() {
             if queues[id].command.request.isTransactionStep {
-                forwarding.branchHosts.note(reply, to: queues[id].command.request, from: node)
+                forwarding.branchHosts.note(
+                    reply, to: queues[id].command.request, from: node, nowNs: nowNs)
             }
             respond(to: origin, reply.withOutcomes, &context)
         } else {

@@ -178,6 +178,9 @@ extension Coordination {
         guard replicas.isServedHere else {
             return attemptElsewhere(command, replicas, turn, &store, &context)
         }
+        if context.isSpaceExhausted, readsElsewhere(command.request, replicas, &store, context) {
+            return .forward
+        }
         guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
         if startupLinks.isWaiting,
             startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)
@@ -200,6 +203,20 @@ extension Coordination {
         }
         guard let handle = found else { return .load(ofHints: false) }
         return attempt(command, on: handle, replicas, &store, &context)
+    }
+
+    /// Whether a node without space forwards its client's read: it could not store a newer copy.
+    /// The read must not overtake a write of the key that waits here.
+    @inline(never)
+    private func readsElsewhere(
+        _ request: Request, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: borrowing ShardContext
+    ) -> Bool {
+        guard request.mayBeForwarded, request.operation.kind == .read, !request.isTransactionStep,
+            !request.operation.isTransaction, context.routing.canReachPrimary(of: replicas)
+        else { return false }
+        guard let handle = store.peek(request.key) else { return true }
+        return writes.rounds.look(lastWrites.write(of: handle, &store)) { $0?.isAnswered ?? true }
     }
 
     /// Continues once the object is in memory.

@@ -109,6 +109,8 @@ extension Coordination {
         _ partition: PartitionID, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
         guard replicas.isServedHere, clockJudgement == .sound else { return false }
+        // Its messages would wait for space, and the others are a majority without it.
+        if context.isSpaceExhausted, replicas.primaries > 2 { return false }
         if let isReachable = logs.all[partition.index].leader?.quorum.isReachable(context.routing) {
             return isReachable
         }

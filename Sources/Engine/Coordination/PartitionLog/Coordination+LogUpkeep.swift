@@ -118,7 +118,7 @@ extension Coordination {
             let isLive = context.routing.canReach(heard.node)
             dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(place) * Self.silenceStepNs
         }
-        guard nowNs >= dueNs, campaigns > 0, !isLeaving,
+        guard nowNs >= dueNs, campaigns > 0, !isLeaving, !context.isSpaceExhausted,
             !logs.all[index].avoids(context.routing.node, nowNs: nowNs)
         else { return true }
         if campaign(for: partition, &store, &context) {
