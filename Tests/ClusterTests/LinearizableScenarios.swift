@@ -93,8 +93,12 @@ extension ClusterScenarios.LinearizableScenarios {
     }
 
     @Test func `the same checker finds violations in ordered mode`() throws {
-        let (_, defects) = try record(mode: "ordered") { _, network, _ in
-            [({ try network.apply(.reset([0, 1], [2, 3, 4])) }, network.heal)]
+        var defects: [String] = []
+        // About one run in twenty shows none.
+        for _ in 0..<6 where defects.isEmpty {
+            defects = try record(mode: "ordered") { _, network, _ in
+                [({ try network.apply(.reset([0, 1], [2, 3, 4])) }, network.heal)]
+            }.defects
         }
         #expect(!defects.isEmpty)
     }
