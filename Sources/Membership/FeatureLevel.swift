@@ -22,11 +22,13 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let linearizableMode = collections
     /// Partitions stream as SST files.
     public static let fileStreaming = collections
+    /// Release 0.3.0.
+    public static let fourth = FeatureLevel(rawValue: 4)
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
     /// The highest level that this build supports.
-    public static let highest = collections
+    public static let highest = fourth
     public static let supported = lowest...highest
 
     public let rawValue: UInt8

@@ -79,7 +79,7 @@ extension Setting {
             cluster's value; `martletctl partitions` doubles it.
             """),
         Setting(
-            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...3)), default: "auto",
+            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...4)), default: "auto",
             agreement: .founded,
             "the feature level of a new cluster",
             """
