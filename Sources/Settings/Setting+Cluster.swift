@@ -84,7 +84,7 @@ extension Setting {
             "the feature level of a new cluster",
             """
             The feature level determines which formats a cluster uses. auto is the highest level
-            that this release supports. Use 1 if nodes of release 0.1.0 are to join the new cluster.
+            that this release supports. Use 3 if nodes of release 0.2.0 are to join, 1 for 0.1.0.
             A cluster that is restored from a backup starts at no lower level than the backup's.
             For an existing cluster, see `martletctl upgrade`.
             """),

@@ -7,9 +7,10 @@ import Testing
 
 @Suite struct UpgradeTests {
     /// Three nodes, of which the last runs the previous release.
-    private func mixedCluster() throws -> Scene {
+    private func mixedCluster(old: FeatureLevel = .initial) throws -> Scene {
         var options = Cluster.Options()
-        options.builds = [.highest, .highest, .initial]
+        options.builds = [.highest, .highest, old]
+        options.featureLevel = old
         let scene = Scene(try Cluster(options))
         let checker = LevelChecker()
         scene.cluster.observer = { [unowned scene] in checker.observe($0, in: scene) }
@@ -28,19 +29,22 @@ import Testing
         return cluster.nodes.map { $0.disk.facts.topology?.featureLevel }
     }
 
-    @Test func `a directory from before finalization rejoins only with the new release`() throws {
-        let scene = try mixedCluster()
+    @Test(arguments: [FeatureLevel.initial, .collections])
+    func `a directory from before finalization rejoins only with the new release`(old: FeatureLevel)
+        throws
+    {
+        let scene = try mixedCluster(old: old)
         let cluster = scene.cluster
-        #expect(finalize(cluster) == [.initial, .initial, .initial])
-        #expect(cluster.nodes.allSatisfy { $0.disk.facts.directoryLevel == .initial })
+        #expect(finalize(cluster) == [old, old, old])
+        #expect(cluster.nodes.allSatisfy { $0.disk.facts.directoryLevel == old })
         let backup = cluster[3].disk
         restart(3, with: .highest, in: cluster)
         #expect(finalize(cluster) == [.highest, .highest, .highest])
 
         cluster.stop(3)
         cluster.putBack(3, to: backup)
-        restart(3, with: .initial, in: cluster)
-        #expect(cluster[3].disk.facts.topology?.featureLevel == .initial)
+        restart(3, with: old, in: cluster)
+        #expect(cluster[3].disk.facts.topology?.featureLevel == old)
         restart(3, with: .highest, in: cluster)
         #expect(cluster[3].disk.facts.topology?.featureLevel == .highest)
         #expect(cluster[3].disk.facts.directoryLevel == .highest)

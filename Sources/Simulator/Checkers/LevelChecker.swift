@@ -46,7 +46,9 @@ final class LevelChecker: Checker {
     }
 
     private func checkMembers(of topology: Topology, _ scene: Scene) {
-        guard topology.featureLevel > adopted else { return }
+        guard topology.featureLevel > max(adopted, scene.cluster.options.featureLevel) else {
+            return
+        }
         adopted = topology.featureLevel
         for member in topology.activeMembers {
             cases += 1

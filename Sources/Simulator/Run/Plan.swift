@@ -62,7 +62,11 @@ struct Plan {
             self.init(dataOf: seed, mistake, random: &random)
         }
         if case .none = mistake {
-            options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes)
+            var release = SeededRandom(seed: seed &* 19)
+            let isRecent = seed >= Self.freshSeedMin && storm == nil && release.oneIn(2)
+            let old: FeatureLevel = isRecent ? .collections : .initial
+            options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes, old: old)
+            if options.builds != nil { options.featureLevel = old }
             hasCollections =
                 storm == nil && options.builds == nil && CollectionClients.areInRun(of: seed)
             var apart = SeededRandom(seed: seed &* 5)
@@ -77,7 +81,7 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
-        if hasCollections { options.featureLevel = .collections }
+        if hasCollections { options.featureLevel = .highest }
     }
 
     private init(dataOf seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {

@@ -81,7 +81,7 @@ final class RaceDrill {
             values[Int.random(in: values.indices, using: &random)]
         }
         var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
-        options.featureLevel = .orderedMode
+        options.featureLevel = .highest
         (options.nodes, options.n) = (draw(2, 3, 3, 3, 4, 5, 6), draw(1, 2, 3, 3, 3, 3, 5))
         options.shards = draw(1, 1, 2)
         options.acknowledgesDurable = draw(true, true, false)

@@ -27,12 +27,14 @@ final class Upgrades {
     private var machinesKnown: Int
     private(set) var made = Tally()
     private var cluster: Cluster { scene.cluster }
+    /// The highest level of the release that is being replaced, at which the cluster starts.
+    private var old: FeatureLevel { cluster.options.featureLevel }
 
     /// The builds that the nodes of a run start with; nil for a run without upgrades.
-    static func firstBuilds(of seed: UInt64, nodes: Int) -> [FeatureLevel]? {
+    static func firstBuilds(of seed: UInt64, nodes: Int, old: FeatureLevel) -> [FeatureLevel]? {
         guard seed.isMultiple(of: seedOneIn) else { return nil }
         var random = SeededRandom(seed: seed &* 13)
-        return (0..<nodes).map { _ in random.oneIn(3) ? .highest : .initial }
+        return (0..<nodes).map { _ in random.oneIn(3) ? .highest : old }
     }
 
     init?(_ scene: Scene) {
@@ -45,7 +47,7 @@ final class Upgrades {
 
     func step() {
         for machine in cluster.nodes.dropFirst(machinesKnown) where random.oneIn(2) {
-            install(.initial, on: machine)
+            install(old, on: machine)
         }
         machinesKnown = cluster.nodes.count
         guard random.oneIn(Self.actionOneIn),
@@ -54,7 +56,7 @@ final class Upgrades {
         if machine.highestLevel < .highest {
             install(.highest, on: machine)
         } else if random.oneIn(downgradeOneIn) {
-            install(.initial, on: machine)
+            install(old, on: machine)
         } else if machine.isRunning {
             finalize(at: machine)
         }
@@ -71,7 +73,7 @@ final class Upgrades {
     func finish() {
         for _ in 0..<Self.finalizingMsMax / Self.askAgainMs {
             let lagging = cluster.members.first {
-                $0.process?.control.topology?.featureLevel == .initial
+                $0.process?.control.topology?.featureLevel == old
             }
             guard let lagging else { return }
             finalize(at: lagging)
