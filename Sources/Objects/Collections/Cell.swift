@@ -64,7 +64,7 @@ struct RunMark: Sendable, Equatable {
 ///
 /// Invariant: `entries` is sorted by dot and kind, without repetition.
 struct Cell: Sendable, Equatable {
-    /// Cells sort by this and then by name. It is the name's hash, and thus the scan cursor, except
+    /// Cells sort by this and then by name. It is the name's hash, and thus the scan order, except
     /// in lists and streams, where it is the first word of the name.
     let key: UInt64
     /// A field, a member or a list position; empty in a HyperLogLog.

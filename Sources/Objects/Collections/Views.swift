@@ -245,14 +245,15 @@ extension CellTable {
     fileprivate func scan<Element>(
         from cursor: UInt64, count: Int, _ element: (PackedItem) -> Element
     ) -> ElementPage<Element> {
-        let start = cells.count(below: cursor)
+        let cursor = ElementCursor(cursor)
+        let start = cells.count(below: cursor.firstHash)
         guard start < cells.count else { return ElementPage(elements: [], cursor: 0) }
-        // A cursor cannot point between names with the same hash.
         let size = min(max(count, 1), cells.count - start)
-        let end = cells.count(upTo: cells[start + size - 1].key)
+        let last = ElementCursor.lastHash(sharingCursorWith: cells[start + size - 1].key)
+        let end = cells.count(upTo: last)
         return ElementPage(
             elements: cells.map(start..<end, element),
-            cursor: end < cells.count ? cells[end].key : 0)
+            cursor: end < cells.count ? cursor.next(at: cells[end].key) : 0)
     }
 
     fileprivate func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
