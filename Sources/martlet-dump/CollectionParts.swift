@@ -47,8 +47,11 @@ struct CollectionParts {
         }
     }
 
+    /// Whether the parts of two attempts would add up, instead of overwriting each other.
+    private var appends: Bool { check.name == "LLEN" || check.name == "XLEN" }
+
     func write(with client: Martlet, _ omissions: inout Omissions) async throws {
-        try await client.insist {
+        try await client.insist(replacing: appends ? [key] : []) {
             var (pipeline, size) = (Pipeline(), 0)
             for (index, words) in commands.enumerated() {
                 try pipeline.command(words: words, on: Key(key))

@@ -154,7 +154,16 @@ struct Import {
 
     private func write(_ keys: [DumpedKey], to client: Martlet) async throws {
         do {
-            _ = try await client.insist(on: try writes(of: keys))
+            let pipeline = try writes(of: keys)
+            let streams = keys.filter { $0.collection?.isStream == true }.map(\.name)
+            try await client.insist(replacing: streams) {
+                let errors = try await client.execute(pipeline).compactMap { response in
+                    if case .error(let error) = response { error } else { ClientError?.none }
+                }
+                if let error = errors.first(where: { $0.outcome == .unknown }) ?? errors.first {
+                    throw error
+                }
+            }
         } catch let error as ClientError where error.code == .invalid {
             let size =
                 keys.flatMap { $0.siblings.map(\.count) + [$0.collection?.size ?? 0] }.max() ?? 0

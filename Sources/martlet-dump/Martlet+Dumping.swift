@@ -47,6 +47,38 @@ extension Martlet {
         }
     }
 
+    /// Repeats `work`, which replaces keys, while it fails for a reason that may pass.
+    ///
+    /// An attempt with an unknown outcome may be stored on a single replica. If the next one does
+    /// not see it, the two are merged later, which repeats stream entries and pushed elements. So
+    /// such keys are first read from all their replicas, and the next attempt supersedes it.
+    func insist(replacing keys: [[UInt8]], on work: () async throws -> Void) async throws {
+        try await insist {
+            do {
+                try await work()
+            } catch let error as ClientError where error.outcome == .unknown {
+                try await readAllReplicas(of: keys)
+                throw error
+            }
+        }
+    }
+
+    func readAllReplicas(of keys: [[UInt8]]) async throws {
+        for key in keys.map({ Key($0) }) {
+            do {
+                _ = try await insist {
+                    try await command(
+                        "DCALL", "R", "ALL", "PR", "ALL", "DO", "TYPE", key, isRead: true)
+                }
+            } catch let error as ClientError {
+                throw Failure.failed(
+                    "a write of '\(key)' was interrupted, and repeating it needs all replicas "
+                        + "(\(error)): once all nodes are up, run 'martletctl repair now' and "
+                        + "import again")
+            }
+        }
+    }
+
     /// Repeats `work`, which must be idempotent, while it fails for a reason that may pass.
     func insist<Result>(on work: () async throws -> Result) async throws -> Result {
         var pausesMs = Self.pausesMs[...]

@@ -14,6 +14,8 @@ struct OrderedWrites {
         /// At least one.
         var keys: [[UInt8]]
         var tally = Tally.nothing
+        /// Whether it restores a stream: see `Martlet.insist(replacing:on:)`.
+        var isStream = false
     }
 
     private static let countMax = 500
@@ -75,6 +77,9 @@ struct OrderedWrites {
         for (write, response) in results {
             let error: ClientError? = if case .error(let error) = response { error } else { nil }
             if let error, error.isRetryable || areIdempotent && error.outcome == .unknown {
+                if write.isStream, error.outcome == .unknown {
+                    try await client.readAllReplicas(of: write.keys)
+                }
                 pending.append(write)
                 delayed.keys.formUnion(write.keys)
                 delayed.error = error

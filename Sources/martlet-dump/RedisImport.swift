@@ -152,7 +152,7 @@ struct RedisImport {
             }
             let write = OrderedWrites.Write(
                 arguments: value.command(writing: key.name, deadlineMs: deadlineMs),
-                keys: [key.name], tally: .key(valueSize: value.size))
+                keys: [key.name], tally: .key(valueSize: value.size), isStream: value.isStream)
             if limits.accepts(write), limits.fits(value) { return .whole(write) }
             let parts = CollectionParts(
                 value, key: key.name, deadlineMs: deadlineMs, limits: limits)

@@ -16,6 +16,8 @@ extension Value {
         }
     }
 
+    var isStream: Bool { if case .stream = self { true } else { false } }
+
     /// Without expired hash fields; nil if nothing is left.
     func live(nowMs: UInt64) -> Value? {
         guard case .hash(let fields) = self else { return self }

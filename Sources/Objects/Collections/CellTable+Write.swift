@@ -29,6 +29,14 @@ extension CellTable {
         setTypeEntries([event])
     }
 
+    /// Writes all elements of a new list.
+    mutating func fill(list values: [[UInt8]], _ event: WriteEvent) {
+        invariant(type == .list && count == 0, "only an empty list can be filled")
+        let new = zip(ListPosition.all(of: values), values).map { (name: $0, bytes: $1) }
+        replace(0..<0, with: items(new, event))
+        setTypeEntries([event])
+    }
+
     private mutating func apply(_ edits: [some CellEdit], _ event: WriteEvent) {
         let firstOrder = min(totals.orderMax + 1, Self.orderLimit - UInt64(edits.count))
         var probes = edits.indices.map {

@@ -121,7 +121,11 @@ extension Object {
         case .set(let members): edits = .set(members.map { .add($0) })
         case .sortedSet(let members):
             edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
-        case .list(let values): edits = .list([.pushLast(values)])
+        case .list(let values):
+            create(.list, deadlineMs: deadlineMs, event)
+            guard !values.isEmpty else { return dropEntries() }
+            collections?.tables[0].fill(list: values, event)
+            return
         case .stream(let stream): edits = .stream(StreamEdits(stream))
         }
         create(edits.type, deadlineMs: deadlineMs, event)
