@@ -43,7 +43,8 @@ enum FileAccess {
     /// Replaces the file: a new one is written beside it, synced, and renamed over it.
     ///
     /// The new file has the old one's owner and permissions, but for those of others when it holds
-    /// a secret. A symbolic link stays one: what it points to is replaced.
+    /// a secret. A symbolic link stays one: what it points to is replaced. In a directory that this
+    /// user cannot write to, the file is overwritten in place.
     static func replace(
         _ path: String, with contents: [UInt8], isSecret: Bool
     ) throws(ConfigurationError) {
@@ -54,6 +55,9 @@ enum FileAccess {
         var template = Array("\(target).XXXXXX".utf8CString)
         let descriptor = unsafe template.withUnsafeMutableBufferPointer { buffer in
             unsafe buffer.baseAddress.map { unsafe mkstemp($0) } ?? -1
+        }
+        if descriptor < 0, errno == EACCES {
+            return try overwrite(path, with: contents, isSecret: isSecret)
         }
         guard descriptor >= 0 else { throw failure(path) }
         let temporary = String(
@@ -72,6 +76,26 @@ enum FileAccess {
             throw failure(path, error)
         }
         syncDirectory(of: target)
+    }
+
+    /// The file is valid between any two steps. It first grows by blank lines, so that a full disk
+    /// leaves the old settings, and is cut to size only after one write has replaced all of it.
+    static func overwrite(
+        _ path: String, with contents: [UInt8], isSecret: Bool
+    ) throws(ConfigurationError) {
+        let descriptor = unsafe open(path, O_WRONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw failure(path) }
+        defer { close(descriptor) }
+        func blankLines(_ count: Int) -> [UInt8] {
+            [UInt8](repeating: UInt8(ascii: "\n"), count: max(0, count))
+        }
+        let size = lseek(descriptor, 0, SEEK_END)
+        guard size >= 0, !isSecret || fchmod(descriptor, 0o600) == 0,
+            writeAll(blankLines(contents.count - size), to: descriptor), fsync(descriptor) == 0,
+            lseek(descriptor, 0, SEEK_SET) == 0,
+            writeAll(contents + blankLines(size - contents.count), to: descriptor),
+            fsync(descriptor) == 0, ftruncate(descriptor, contents.count) == 0
+        else { throw failure(path) }
     }
 
     private static func writeAll(_ contents: [UInt8], to descriptor: Int32) -> Bool {

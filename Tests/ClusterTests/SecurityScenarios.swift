@@ -30,7 +30,7 @@ extension ClusterScenarios.SecurityScenarios {
     ) throws {
         let open = try Server("open", settings: settings)
         try open.launch()
-        #expect(try open.process?.wait() == .exited(1))
+        #expect(try open.process?.wait() == .exited(2))
         #expect(open.log.contains("'\(setting)'"))
         #expect(open.log.contains("'\(secret)'"))
     }

@@ -10,11 +10,12 @@ extension ClusterScenarios {
 
 /// The end of a start that must fail: one line that has all of `words`.
 private func expectRefusal(
-    _ server: Server, saying words: String..., sourceLocation: SourceLocation = #_sourceLocation
+    _ server: Server, saying words: String..., status: Int32 = 1,
+    sourceLocation: SourceLocation = #_sourceLocation
 ) throws {
     try server.launch()
     let ending = try server.process?.wait()
-    #expect(ending == .exited(1), sourceLocation: sourceLocation)
+    #expect(ending == .exited(status), sourceLocation: sourceLocation)
     let lines = server.log.split(separator: "\n").filter { !$0.hasPrefix("time=") }
     #expect(lines.count == 1, "\(server.log)", sourceLocation: sourceLocation)
     #expect(lines.first?.hasPrefix("martlet: ") == true, sourceLocation: sourceLocation)
@@ -60,7 +61,7 @@ extension ClusterScenarios.StartScenarios {
     ])
     func `a wrong setting is named`(_ settings: [String: String]) throws {
         let server = try Server("node", settings: settings)
-        try expectRefusal(server, saying: settings.keys.sorted().last ?? "")
+        try expectRefusal(server, saying: settings.keys.sorted().last ?? "", status: 2)
     }
 
     @Test func `a wrong line of the file is named with its number`() throws {
@@ -68,11 +69,11 @@ extension ClusterScenarios.StartScenarios {
         let path = folder.path("martlet.conf")
         try "# fine\nn 3\nspeed 11\n".write(toFile: path, atomically: true, encoding: .utf8)
         let run = try Run(Server.program, [path])
-        #expect(run.ending == .exited(1))
+        #expect(run.ending == .exited(2))
         #expect(run.errors.contains("\(path):3"))
         #expect(run.errors.contains("speed"))
         let absent = try Run(Server.program, [folder.path("absent.conf")])
-        #expect(absent.ending == .exited(1))
+        #expect(absent.ending == .exited(2))
         #expect(absent.errors.contains("absent.conf"))
     }
 
@@ -215,7 +216,8 @@ extension ClusterScenarios.StartScenarios {
                     "--admin-listen", "127.0.0.1:0", "--protected-mode", "no",
                     "--data-dir", folder.path("data"),
                 ])
-            #expect(run.ending == .exited(1), "\(host)")
+            // "0" is a name, which shows its meaning only when it is bound.
+            #expect(run.ending == .exited(host == "0" ? 1 : 2), "\(host)")
             #expect(run.errors.contains("'peer-advertise'"), "\(host): \(run.errors)")
         }
     }

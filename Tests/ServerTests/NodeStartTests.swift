@@ -21,9 +21,9 @@ extension ProcessTests {
         }
 
         /// Starts a node that must refuse, with one line, and returns the line.
-        private func refusal(_ arguments: [String]) throws -> String {
+        private func refusal(_ arguments: [String], status: Int32 = 1) throws -> String {
             let run = try ProgramRun("martlet", arguments)
-            #expect(run.status == 1)
+            #expect(run.status == status)
             #expect(run.output == "")
             let lines = run.complaint.split(separator: "\n")
             #expect(lines.count { $0.hasPrefix("martlet: ") } == 1)
@@ -73,7 +73,7 @@ extension ProcessTests {
             let home = try directory()
             defer { try? FileManager.default.removeItem(at: home) }
             let data = ["--data-dir", home.appendingPathComponent("data").path]
-            let line = try refusal(data + Self.anywhere + ["--join", "nonsense"])
+            let line = try refusal(data + Self.anywhere + ["--join", "nonsense"], status: 2)
             #expect(line.contains("'join' must be an address"))
         }
 

@@ -82,6 +82,11 @@ def check_sandbox(shell: Shell) -> None:
         kill -SEGV $first
         timeout 60 sh -c 'until journalctl -u martlet@node1 | grep crashed; do sleep 1; done'
         systemctl restart martlet@node1
+
+        echo 'memroy 1gb' > /etc/martlet/typo.conf
+        systemctl start martlet@typo || :
+        [ "$(systemctl show --value --property=SubState martlet@typo)" = failed ]
+        systemctl reset-failed martlet@typo
         """
     )
 

@@ -90,6 +90,8 @@ if $has_service; then
         [[ -e /etc/martlet/martlet.conf ]] || cp "$tree/share/martlet/martlet.conf" /etc/martlet
         "$tree/share/martlet/prepare-system"
     fi
+    # The mode that release 0.2.0 set: see prepare-system.
+    [[ $(stat -c %a /etc/martlet) != 3770 ]] || chmod 2750 /etc/martlet
     [[ ! -d /run/systemd/system ]] || systemctl daemon-reload
 fi
 

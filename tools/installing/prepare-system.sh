@@ -14,10 +14,11 @@ for directory in /var/lib/martlet /var/log/martlet /var/backups/martlet; do
     chmod 750 "$directory"
 done
 
-# CONFIG REWRITE renames a new file over the old one, so the service may write to the directory.
-# The sticky bit keeps it from replacing root's files there, and new files inherit the group.
+# Only root adds or replaces files, and they inherit the group. CONFIG REWRITE overwrites in place.
+# In a sticky, group-writable directory, fs.protected_regular would keep root from writing to the
+# service's files.
 chown root:martlet /etc/martlet
-chmod 3770 /etc/martlet
+chmod 2750 /etc/martlet
 [ -e /etc/martlet/conf.d ] || install -d -m 2750 -o root -g martlet /etc/martlet/conf.d
 if [ -f /etc/martlet/martlet.conf ] && [ ! -L /etc/martlet/martlet.conf ]; then
     chmod 640 /etc/martlet/martlet.conf

@@ -5,7 +5,8 @@ internal import MartletSettings
 
 /// What the program does with its arguments, from the first to the exit status.
 public enum Program {
-    /// Runs and ends the process: 0 after an orderly end, 1 when something is in the way.
+    /// Runs and ends the process: 0 after an orderly end, 2 for an invalid configuration, which
+    /// the systemd unit does not retry, and 1 for any other failure.
     public static func run(_ arguments: [String]) -> Never {
         Lifecycle.shared.begin()
         do {
@@ -18,7 +19,7 @@ public enum Program {
                 try Node.start(store, log: log).run()
             }
         } catch let error as ConfigurationError {
-            fail(error.description)
+            fail(error.description, status: 2)
         } catch let error as StartFailure {
             if error.isInterruption { Lifecycle.shared.exitBeforeServing() }
             fail(error.description)
@@ -28,8 +29,8 @@ public enum Program {
         ProcessExit.now(status: 0)
     }
 
-    private static func fail(_ reason: String) -> Never {
+    private static func fail(_ reason: String, status: Int32 = 1) -> Never {
         StandardError.write("martlet: \(reason.printable)\n")
-        ProcessExit.now(status: 1)
+        ProcessExit.now(status: status)
     }
 }
