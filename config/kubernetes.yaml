@@ -47,8 +47,13 @@ spec:
   serviceName: martlet
   replicas: 3
   # After a full stop no node is ready without the others, so they have to start together.
-  # Updates still replace one pod at a time.
   podManagementPolicy: Parallel
+  # With Parallel, a RollingUpdate deletes a healthy pod while another is not ready, and ignores the
+  # disruption budget. Apply a change with kubernetes-rollout.sh, which evicts the pods instead.
+  updateStrategy:
+    type: OnDelete
+    # Lets `kubectl apply` change a StatefulSet that has the default strategy.
+    rollingUpdate: null
   # Time for hinted handoff before the next pod is replaced.
   minReadySeconds: 10
   selector:

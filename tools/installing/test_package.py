@@ -4,6 +4,7 @@ import http.client
 import os
 import re
 import socket
+import stat
 import subprocess
 import tempfile
 import unittest
@@ -52,6 +53,13 @@ class ManifestTests(unittest.TestCase):
             self.assertEqual(selector.get("matchLabels", selector), labels)
             for port in each["spec"].get("ports", []):
                 self.assertEqual(workload.ports[port["targetPort"]], port["port"])
+
+    def test_no_pod_is_replaced_without_regard_to_the_disruption_budget(self) -> None:
+        workload = StatefulSet(Image())
+        strategy = workload.spec.get("updateStrategy")
+        self.assertEqual(strategy, {"type": "OnDelete", "rollingUpdate": None})
+        (budget,) = [each for each in workload.objects if each["kind"] == "PodDisruptionBudget"]
+        self.assertEqual(budget["spec"]["maxUnavailable"], 1)
 
 
 class PackageTests(unittest.TestCase):
@@ -102,6 +110,22 @@ class PackageTests(unittest.TestCase):
         unit = (self.scratch / "deb/usr/lib/systemd/system/martlet@.service").read_text()
         for key in ("ExecStart", "StateDirectory", "WorkingDirectory", "RuntimeDirectory"):
             self.assertRegex(unit, f"(?m)^{key}=.*%i")
+
+    def test_the_unit_does_not_restart_a_node_with_an_invalid_configuration(self) -> None:
+        path = self.scratch / "typo.conf"
+        path.write_text("memroy 1gb\n")
+        node = subprocess.run([self.prefix / "bin/martlet", path], capture_output=True, check=False)
+        for name in ("martlet.service", "martlet@.service"):
+            unit = (self.scratch / "deb/usr/lib/systemd/system" / name).read_text()
+            self.assertIn(f"\nRestartPreventExitStatus={node.returncode}\n", unit)
+            values = {key: int(value) for key, value in re.findall(r"(?m)^(\w+)=(\d+)$", unit)}
+            retrying = values["StartLimitBurst"] * values["RestartSec"]
+            self.assertLess(retrying, values["StartLimitIntervalSec"])
+
+    def test_the_configuration_directory_is_neither_sticky_nor_shared(self) -> None:
+        script = (self.prefix / "share/martlet/prepare-system").read_text()
+        (mode,) = re.findall(r"(?m)^chmod (\d+) /etc/martlet$", script)
+        self.assertEqual(int(mode, 8) & (stat.S_ISVTX | stat.S_IWGRP | stat.S_IWOTH), 0)
 
     def test_every_option_of_the_help_is_in_the_man_page_and_the_completions(self) -> None:
         share = self.prefix / "share"
