@@ -14,6 +14,8 @@ struct Assignment {
     let source: Source
     /// For messages: `FILE:LINE`, the variable's name, or `command line`.
     let place: String
+    /// For a line of a file: see `ConfigurationLine.ambiguity`.
+    var ambiguity: String?
 
     /// The name as it was given, without regard to case and aliases.
     var name: String { directive?.name ?? setting.name }

@@ -62,7 +62,8 @@ struct ConfigurationFile {
                             into: &expansion, within: outer + [canonical],
                             ignoringUnknown: ignoringUnknown)
                     }
-                } else if let assignment = try Assignment(name, texts, from: source, at: place) {
+                } else if var assignment = try Assignment(name, texts, from: source, at: place) {
+                    assignment.ambiguity = line.ambiguity
                     expansion.assignments.append(assignment)
                 }
             } catch {

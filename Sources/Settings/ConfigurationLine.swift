@@ -7,6 +7,8 @@ struct ConfigurationLine {
     private(set) var words: [String] = []
     /// From the `#` on, when a comment follows the words.
     private(set) var comment = ""
+    /// Why the value may not be what its author meant, if it is a secret.
+    private(set) var ambiguity: String?
 
     /// Splits a line into words: bare ones, `"…"` with `\n \r \t \xHH \\ \"`, or `'…'` with `\'`.
     /// A `#` where a word could begin starts a comment.
@@ -22,12 +24,16 @@ struct ConfigurationLine {
             index = name.endIndex + 1
             valueStart = index
         }
-        var hasBareEquals = false
+        var hasSeparator = valueStart != nil
+        var isBare = true
         while true {
             index += bytes[index...].prefix(while: Self.isBlank).count
             guard index < bytes.count else { break }
             if bytes[index] == UInt8(ascii: "#"), index != valueStart {
                 comment = String(decoding: bytes[index...], as: UTF8.self)
+                if comment.dropFirst().first?.isWhitespace == false, isBare {
+                    ambiguity = "ends before the '#', which starts a comment"
+                }
                 break
             }
             let start = index
@@ -35,19 +41,55 @@ struct ConfigurationLine {
             guard let word = String(validating: word, as: UTF8.self), !word.contains("\0") else {
                 throw .malformed("not a text in UTF-8")
             }
-            if words.count == 1, valueStart == nil, bytes[start..<index] == [UInt8(ascii: "=")] {
-                hasBareEquals = true
+            isBare = !"\"'".utf8.contains(bytes[start])
+            if isBare, words.count == 1, !hasSeparator, word == "=" || word == ":" {
+                hasSeparator = true
+                continue
+            }
+            if isBare {
+                try check(bare: word)
+                ambiguity = Secret.ambiguity(of: word)
+            } else if Self.dropsBackslash(bytes[start..<index]) {
+                ambiguity = "loses a backslash between double quotes"
             }
             words.append(word)
         }
-        // In `name =value` and `name =`, the equals sign is part of the value.
-        if hasBareEquals, words.count > 2 { words.remove(at: 1) }
         guard words.count == 1 else { return }
+        let advice = comment.isEmpty ? "" : ", and quote one that begins with '#'"
         // Any other lone word may be a secret that slipped off its line.
         throw .malformed(
             Setting.isKnownName(words[0])
-                ? "'\(words[0])' has no value (write \"\" for an empty one)"
+                ? "'\(words[0])' has no value (write \"\" for an empty one\(advice))"
                 : "expected the name of a setting and a value")
+    }
+
+    /// Rejects an unquoted word that looks like something other than what it is.
+    private func check(bare word: String) throws(ConfigurationError) {
+        let setting = words.first.flatMap(Setting.named)
+        // A list is split at any kind of space.
+        guard setting?.isRepeatable != true else { return }
+        let value = word.unicodeScalars.drop { $0 == "=" || $0 == ":" }
+        let edges = [value.first, value.last, value.prefix { $0 != "#" }.last].compactMap(\.self)
+        if let hidden = edges.first(where: \.isInvisible) {
+            throw .malformed(
+                "a word begins or ends with the invisible character \(hidden.notation): remove "
+                    + "it, or quote the value if it belongs there")
+        }
+        guard setting?.isSecret == true, Secret.isInQuotes(String(value)) else { return }
+        throw .malformed(
+            "the quotation marks would be part of the secret: write \(words[0]) \"VALUE\", with "
+                + "straight quotes")
+    }
+
+    /// Whether a quoted word has a backslash that starts no escape sequence.
+    private static func dropsBackslash(_ word: ArraySlice<UInt8>) -> Bool {
+        guard word.first == UInt8(ascii: "\"") else { return false }
+        var isEscaped = false
+        for byte in word {
+            if isEscaped, !"nrtx\\\"".utf8.contains(byte) { return true }
+            isEscaped = !isEscaped && byte == UInt8(ascii: "\\")
+        }
+        return false
     }
 
     private static func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte == 0x09 }
@@ -59,16 +101,21 @@ struct ConfigurationLine {
 
     /// One line of a file, with quotes where the values need them.
     static func format(_ name: String, _ texts: [String], comment: String = "") -> String {
-        let words = [name] + texts.map(quoted)
+        let isSecret = Setting.named(name)?.isSecret == true
+        let words = [name] + texts.map { quoted($0, isSecret: isSecret) }
         return (words + (comment.isEmpty ? [] : [comment])).joined(separator: " ")
     }
 
-    private static func quoted(_ text: String) -> String {
+    private static func quoted(_ text: String, isSecret: Bool) -> String {
         let isPlain = text.utf8.allSatisfy { byte in
             byte > 0x20 && byte != 0x7F && byte != UInt8(ascii: "\"") && byte != UInt8(ascii: "'")
                 && byte != UInt8(ascii: "\\")
         }
-        if isPlain, !text.isEmpty, text.utf8.first != UInt8(ascii: "#") { return text }
+        let isAmbiguous =
+            text.utf8.first.map { "#=:".utf8.contains($0) } ?? true
+            || text.unicodeScalars.contains(where: \.isInvisible)
+            || isSecret && Secret.ambiguity(of: text) != nil
+        if isPlain, !isAmbiguous { return text }
         var out = "\""
         for scalar in text.unicodeScalars {
             switch scalar {
@@ -122,7 +169,9 @@ struct ConfigurationLine {
             case UInt8(ascii: "t"): word.append(0x09)
             case UInt8(ascii: "x"):
                 let digits = String(decoding: bytes[index...].prefix(2), as: UTF8.self)
-                guard digits.utf8.count == 2, let value = UInt8(digits, radix: 16) else {
+                guard digits.utf8.count == 2, digits.allSatisfy(\.isHexDigit),
+                    let value = UInt8(digits, radix: 16)
+                else {
                     throw .malformed("\\x needs two hexadecimal digits")
                 }
                 word.append(value)

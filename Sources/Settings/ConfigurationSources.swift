@@ -34,7 +34,10 @@ struct ConfigurationSources {
         for variable in variables where !variable.setting.isSecret {
             noteExternal(variable.setting, from: variable.place, isSecret: false)
         }
-        for secret in Setting.all where secret.isSecret { try resolve(secret, all, files) }
+        for secret in Setting.all where secret.isSecret {
+            try resolve(secret, all, files)
+            warnIfEmpty(secret, environment.blanks + all)
+        }
         try configuration.check()
     }
 
@@ -48,10 +51,9 @@ struct ConfigurationSources {
             let names = [setting.name, setting.name + "-file"]
             // Redis' `--port` changes only a part of `listen`.
             if flags.contains(where: { names.contains($0.name) }) { continue }
-            let inFile = files.last { names.contains($0.name) }
-            if Self.sharedWithTools.contains(setting.name), let inFile,
-                inFile.texts != [inFile.setting.defaultText]
-            {
+            let inFile = names.compactMap { name in files.last { $0.name == name } }
+                .last { $0.texts != [$0.setting.defaultText] }
+            if Self.sharedWithTools.contains(setting.name), let inFile {
                 if !inFile.texts.isIdentical(to: variable.texts) {
                     warnings.append(
                         "\(variable.place) is ignored because \(inFile.place) sets '\(inFile.name)'"
@@ -83,7 +85,15 @@ struct ConfigurationSources {
             throw .at(place: set[1].place, .conflict(name: secret.name, reason: reason))
         }
         let winner = set.first ?? given[given.count - 1]
-        if winner.name == file.name { try read(secret, from: path, at: winner.place) }
+        if winner.name == file.name {
+            try read(secret, from: path, at: winner.place)
+        } else if case .file = source {
+            warn(
+                of: winner.ambiguity.map { $0 + ": write the exact secret in single quotes" },
+                secret, winner.place)
+        } else {
+            warn(of: Secret.ambiguity(of: winner.texts[0]), secret, winner.place)
+        }
         if case .file(let index) = source, winner.name == secret.name, !set.isEmpty,
             FileSystem.isPublic(files.paths[index])
         {
@@ -100,14 +110,14 @@ struct ConfigurationSources {
     private mutating func read(
         _ secret: Setting, from path: String, at place: String
     ) throws(ConfigurationError) {
-        let text: String
+        let lines: [String]
         do throws(PlatformError) {
-            text = try Secrets.read(file: path)
+            lines = try TextFile.lines(at: path)
         } catch {
             throw .at(place: place, .file(error.description))
         }
         // An empty secret would switch authentication off.
-        guard !text.isEmpty else {
+        guard let text = lines.first, !text.isEmpty else {
             throw .at(place: place, .file("\(path): the first line is empty"))
         }
         do throws(ConfigurationError) {
@@ -117,6 +127,24 @@ struct ConfigurationSources {
         } catch {
             throw .at(place: path, error)
         }
+        let hasMore = lines.dropFirst().contains { !$0.allSatisfy(\.isWhitespace) }
+        warn(
+            of: hasMore ? "is only the file's first line" : Secret.ambiguity(of: text), secret, path
+        )
+    }
+
+    private mutating func warn(of ambiguity: String?, _ secret: Setting, _ place: String) {
+        if let ambiguity { warnings.append("\(place): '\(secret.name)' \(ambiguity)") }
+    }
+
+    /// An undefined shell variable, or a later file of defaults, switches authentication off.
+    private mutating func warnIfEmpty(_ secret: Setting, _ all: [Assignment]) {
+        let given = all.filter { $0.name == secret.name || $0.name == secret.name + "-file" }
+        guard secret.texts(in: configuration) == [""] else { return }
+        let outside = given.last { $0.source == .environment || $0.source == .commandLine }
+        let overriding = given.contains { $0.texts != [""] } ? given.last : nil
+        guard let place = (overriding ?? outside)?.place else { return }
+        warn(of: "is empty, so none is required", secret, place)
     }
 
     private mutating func noteExternal(_ setting: Setting, from origin: String, isSecret: Bool) {

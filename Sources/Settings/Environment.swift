@@ -16,22 +16,28 @@ struct Environment {
 
     private(set) var assignments: [Assignment] = []
     private(set) var warnings: [String] = []
+    /// Variables that are present but empty.
+    private(set) var blanks: [Assignment] = []
 
     /// An empty variable counts as not set.
     init(_ variables: [String: String]) throws(ConfigurationError) {
         for (variable, value) in variables.sorted(by: { $0.key < $1.key }) {
             let value = Secrets.trimmed(value)
-            guard variable.hasPrefix(Self.prefix), !value.isEmpty else { continue }
+            guard variable.hasPrefix(Self.prefix) else { continue }
             let suffix = variable.dropFirst(Self.prefix.count)
             let name = suffix.lowercased().replacing("_", with: "-")
             guard Setting.named(name) != nil else {
-                if !Self.isForOthers(suffix, value) {
+                if !value.isEmpty, !Self.isForOthers(suffix, value) {
                     warnings.append(Self.warning(variable, name))
                 }
                 continue
             }
             if let assignment = try Assignment(name, [value], from: .environment, at: variable) {
-                assignments.append(assignment)
+                if value.isEmpty {
+                    blanks.append(assignment)
+                } else {
+                    assignments.append(assignment)
+                }
             }
         }
     }

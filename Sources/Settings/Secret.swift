@@ -8,6 +8,11 @@ public struct Secret: Sendable, Equatable, CustomStringConvertible, CustomReflec
 
     public init(_ text: String) { revealed = text }
 
+    /// Compares bytes: strings that differ only in their Unicode normalization are equal in Swift.
+    public static func == (left: Secret, right: Secret) -> Bool {
+        left.revealed.utf8.elementsEqual(right.revealed.utf8)
+    }
+
     public var isSet: Bool { !revealed.isEmpty }
 
     /// What is shown of one that is set. None can be called so: tools write back what they read.

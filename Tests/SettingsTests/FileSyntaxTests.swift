@@ -7,7 +7,7 @@ import Testing
     @Test(arguments: [
         ("password=a=b", "a=b"), ("password = a", "a"), ("password= a # c", "a"),
         ("password=\"a b\"", "a b"), ("password=#a", "#a"), ("  password: a", "a"),
-        ("password =a", "=a"), ("password =", "="), ("password a:b", "a:b"),
+        ("password =a", "=a"), ("password : a", "a"), ("password a:b", "a:b"),
         ("# c\rn 5\rpassword a\r", "a"), ("# c\r\r\npassword a\n\r", "a"),
         ("# c\u{85}password a\u{85}", "a"), ("password a\u{2028}b", "a\u{2028}b"),
         ("password \"a\u{B}b\u{C}\"\n", "a\u{B}b\u{C}"), ("password a\n# c\u{C}password b\n", "a"),
