@@ -14,7 +14,7 @@ public struct StatisticsReport: Sendable {
     ///     {"nodes": [{"number", "statistics": null, or
     ///        {"version", "commit", "started_at_ms", "uptime_ms", "unreadiness",
     ///         "warnings": [text], "clients", "keys", "memory_bytes", "shedding_load",
-    ///         "partitions_unavailable",
+    ///         "partitions_unavailable", "consistency_mode",
     ///         "disk": {"state", "size_bytes", "free_bytes", "data_bytes"},
     ///         "commands", "writes", "errors": {code: count}, "latency_us": [[from, to, count]],
     ///         "hints": {"records", "bytes", "oldest_seconds", "dirty_partitions",

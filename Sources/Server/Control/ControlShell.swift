@@ -32,6 +32,7 @@ final class ControlShell {
     private var isMoving = false
     private var timer: Timer?
     private let facts: NodeFacts
+    private let modes: ModeSurvey
     let statistics: StatisticsExchange
     let detector: DetectorShell
     let clock: ClockShell
@@ -68,6 +69,7 @@ final class ControlShell {
             id: services.nodeID, topology: topology, consensus: consensus, promise: promise,
             seed: random.next())
         statistics = StatisticsExchange(host, services)
+        modes = ModeSurvey(host, services)
         detector = DetectorShell(host, services, seed: random.next())
         clock = ClockShell(host, services, topology)
         plane.driftMsMax = UInt64(host.configuration.clockDriftMsMax)
@@ -131,6 +133,7 @@ final class ControlShell {
         send(ControlMessage.addresses(services.addresses.notices(for: node)).encoded(), to: node)
         detector.apply(.linkOpened(node))
         clock.apply(.linkOpened(node))
+        modes.linkOpened(to: node)
         waits.repeatSoon()
     }
 
@@ -248,7 +251,9 @@ final class ControlShell {
             finish(proposal.id, "the node that leads did not answer: the change may still be made")
         }
         apply(.ticked)
-        if !isStopped { waits.tick(plane, host, services) }
+        guard !isStopped else { return }
+        waits.tick(plane, host, services)
+        modes.tick(statistics)
     }
 
     private func apply(_ event: ControlPlane.Event) {

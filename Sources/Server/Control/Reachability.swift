@@ -47,6 +47,8 @@ final class Reachability: Sendable {
 
         /// What is wrong with this node's clock.
         var clockDefect: String?
+        /// Nodes with another `consistency-mode`, former members included.
+        var otherModes: Set<NodeNumber> = []
 
         /// Whom the failure detector does not take for alive. Looked up and never iterated.
         var verdicts: [NodeNumber: Liveness] = [:]
@@ -135,6 +137,13 @@ final class Reachability: Sendable {
 
     func note(_ obstacles: [MoveObstacle], hasLeader: Bool) {
         state.withLock { ($0.moveObstacles, $0.hasLeader) = (obstacles, hasLeader) }
+    }
+
+    func note(_ node: NodeNumber, hasOtherMode: Bool) {
+        state.withLock { state in
+            state.otherModes.remove(node)
+            if hasOtherMode { state.otherModes.insert(node) }
+        }
     }
 
     func judgeClock(_ defect: String?) { state.withLock { $0.clockDefect = defect } }

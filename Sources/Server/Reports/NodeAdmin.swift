@@ -51,7 +51,7 @@ final class NodeAdmin: AdminBackend {
             unreadiness: services.unreadiness, epoch: topology.epoch,
             consensus: StatusReport.Consensus(total.consensus), partitions: partitions,
             n: topology.n, r: quorums.r, w: quorums.w,
-            doubts: configuration.doubts(topology, as: number),
+            doubts: configuration.doubts(topology, as: number) + state.modeWarnings(configuration),
             keyspaces: topology.keyspaces.count, isMoving: topology.isMoving,
             plan: topology.plan.map { "\($0.state)" },
             shards: services.shardCount, connectedClients: services.clients.count,

@@ -54,6 +54,10 @@ struct NodeMetrics {
                 "The highest feature level that this node's build supports.",
                 Double(FeatureLevel.highest.rawValue)),
             .gauge(
+                "martlet_consistency_mode_mismatches",
+                "Members whose consistency-mode differs from this node's.",
+                Double(state.modeMismatches.count)),
+            .gauge(
                 "martlet_ready", "1 when the node serves requests, 0 when not.",
                 services.unreadiness == nil ? 1 : 0),
             .gauge(
@@ -139,7 +143,7 @@ struct NodeMetrics {
     private var commands: [Metric] {
         var latencies = LatencyHistogram()
         for reading in readings { latencies.add(reading.latencies) }
-        let errors = total.errors.sorted { $0.key < $1.key }
+        let errors = ErrorCodes.byLabel(total.errors)
         return [
             Metric(
                 "martlet_commands_total", .counter,
@@ -151,7 +155,7 @@ struct NodeMetrics {
                 [MetricSample(latencies.seconds)]),
             Metric(
                 "martlet_error_replies_total", .counter,
-                "Error replies sent to clients, by error code.",
+                "Error replies sent to clients, by error code; OTHER for a script's own codes.",
                 errors.map { MetricSample(Double($0.value), ["code": $0.key]) }),
         ]
     }

@@ -13,7 +13,7 @@ internal import MartletStorage
 /// Its size does not grow with the cluster, since one node collects it from all. Asks the storage
 /// engine and the file system, so it is not made on a loop.
 struct NodeStatistics {
-    /// Error codes and node numbers in one list.
+    /// Node numbers in one list.
     private static let listMax = 64
 
     private let services: NodeServices
@@ -36,17 +36,20 @@ struct NodeStatistics {
     var json: JSON {
         let state = services.reachability.current
         let topology = state.topology
+        let warnings =
+            configuration.doubts(topology, as: number) + state.modeWarnings(configuration)
         let held = topology.partitioning.all.count {
             topology.placement.place(of: number, in: $0) != nil
         }
-        let errors = total.errors.sorted { $0.key < $1.key }.prefix(Self.listMax)
+        let errors = ErrorCodes.byLabel(total.errors)
         return [
             "version": .string(Release.version),
             "commit": .string(Build.commit),
             "started_at_ms": .exact(services.startedAt.wallMs),
             "uptime_ms": .exact((nowNs - services.startedAt.monotonicNs) / 1_000_000),
             "unreadiness": services.unreadiness.map(JSON.string) ?? .null,
-            "warnings": .array(configuration.doubts(topology, as: number).map(JSON.string)),
+            "warnings": .array(warnings.map(JSON.string)),
+            ModeSurvey.field: .string(configuration.consistencyMode.rawValue),
             "clients": .integer(services.clients.count),
             "keys": .integer(total.keys.estimate(partitions: held).live),
             "memory_bytes": .integer(ProcessFacts.residentBytes),

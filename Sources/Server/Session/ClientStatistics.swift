@@ -11,14 +11,16 @@ final class ClientStatistics {
     private(set) var commandsPerSecond: UInt64 = 0
     private var commandsBefore: UInt64 = 0
 
-    /// Redis keeps as many codes apart. Ours are fewer; a defect must not fill the memory.
+    /// As in Redis. Beyond it, only the server's own codes are added.
     private static let errorCodesMax = 128
 
     func noteError(_ text: String) {
-        let code = String(text.prefix { $0 != " " })
+        let code = ErrorCodes.code(of: text)
+        let hasRoom =
+            errors.count < Self.errorCodesMax || errors[code] != nil
+            || ErrorCodes.labels.contains(code)
         errorCount += 1
-        guard errors[code] != nil || errors.count < Self.errorCodesMax else { return }
-        errors[code, default: 0] += 1
+        errors[hasRoom ? code : ErrorCodes.other, default: 0] += 1
     }
 
     /// To be called once a second with the commands answered so far.
