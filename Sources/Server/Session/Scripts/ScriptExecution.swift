@@ -122,7 +122,7 @@ final class ScriptExecution {
     /// The script's writes are committed, so its error must not make a client send it again.
     private func ownError(_ text: String) -> Reply {
         let line = ErrorLine(text)
-        guard !isReadOnly, Self.retriedCodes.contains(line.code) else {
+        guard Self.retriedCodes.contains(line.code) else {
             return .error(ErrorLine.defusing(text))
         }
         return .error(line.code, .done, line.message)
