@@ -1,13 +1,14 @@
 """Directories, backups and dumps that a release has written, and checks that they still open.
 
 Each fixture is a .tar.gz with the files and `tokens.json`, which has what a client kept: a causal
-context and a DUMP payload.
+context and DUMP payloads. From 0.2.0 on it also has the cluster's feature level.
 """
 
 import json
 import tarfile
 from pathlib import Path
 
+from . import features
 from .nodes import (
     Node,
     Nodes,
@@ -79,11 +80,12 @@ def check(fixture: Path, binaries: Path, nodes: Nodes) -> None:
     else:
         expect_text("keyspaces", node.martletctl("keyspace", "list"), "cache:")
     _verify(node)
+    _verify_features(tokens, node, kind)
     _use(tokens, node)
     info = node.info()
     if kind == "directory":
-        expect("feature level of an old directory", info["feature_level"], "1")
-        _finalize([node])
+        expect("feature level of an old directory", node.feature_level(), _level(tokens))
+        _finalize([node], tokens)
     else:
         expect("level of a new cluster", info["feature_level"], info["feature_level_supported"])
 
@@ -95,17 +97,18 @@ def _check_cluster(binaries: Path, nodes: Nodes, tokens: dict[str, str]) -> None
     wait_until_healthy(cluster)
     for node in cluster:
         _verify(node)
+        _verify_features(tokens, node)
     _use(tokens, cluster[0])
     cluster[2].stop()
     expect_text("refusal", cluster[0].martletctl("upgrade", "finalize", status=1), "node 3")
     levels = [member["directory_level"] for member in cluster[0].get("/v1/upgrade")["members"]]
-    expect("directories after a refusal", levels, [1, 1, 1])
+    expect("directories after a refusal", levels, [_level(tokens)] * 3)
     cluster[2].start(binaries)
     wait_until_healthy(cluster)
-    _finalize(cluster)
+    _finalize(cluster, tokens)
 
 
-def _finalize(cluster: list[Node]) -> None:
+def _finalize(cluster: list[Node], tokens: dict[str, str]) -> None:
     highest = cluster[0].info()["feature_level_supported"]
     expect_text("status", cluster[0].martletctl("upgrade", "status"), f"Ready for level {highest}")
     expect_text("finalize", cluster[0].martletctl("upgrade", "finalize"), "Finalized")
@@ -116,6 +119,7 @@ def _finalize(cluster: list[Node]) -> None:
     metrics = cluster[0].request("GET", "/metrics")[2]
     expect_text("level after a restart", metrics, f"martlet_feature_level {highest}\n")
     _verify(cluster[0], has_siblings=False)
+    _verify_features(tokens, cluster[0])
 
 
 def _fill(cluster: list[Node]) -> dict[str, str]:
@@ -137,7 +141,24 @@ def _fill(cluster: list[Node]) -> dict[str, str]:
     first.call("DPUT", "cart", "", "milk")
     last.call("DPUT", "cart", "", "eggs")
     context = first.call("DGET", "cart")[0]
-    return {"context": context.hex(), "payload": first.call("DUMP", "binary").hex()}
+    tokens = {"context": context.hex(), "payload": first.call("DUMP", "binary").hex()}
+    tokens["level"] = str(first.feature_level())
+    return tokens | (features.fill(cluster) if _level(tokens) >= features.LEVEL else {})
+
+
+def _level(tokens: dict[str, str]) -> int:
+    return int(tokens.get("level", 1))
+
+
+def _verify_features(tokens: dict[str, str], node: Node, kind: str = "directory") -> None:
+    if _level(tokens) < features.LEVEL:
+        return
+    features.verify_keys(node)
+    if kind != "dump":
+        features.verify_cluster(node)
+    if kind == "directory":
+        features.verify_code(node)
+    features.use(tokens, node)
 
 
 def _verify(node: Node, has_siblings: bool = True) -> None:

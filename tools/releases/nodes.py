@@ -226,6 +226,9 @@ class Node:
         lines = self.call("INFO", "everything").decode().splitlines()
         return dict(line.split(":", 1) for line in lines if ":" in line)
 
+    def feature_level(self) -> int:
+        return int(self.info().get("feature_level", 1))
+
 
 class Nodes:
     """Creates nodes in a folder, and kills them when its `with` block ends."""

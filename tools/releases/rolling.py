@@ -4,6 +4,7 @@ import shutil
 import time
 from pathlib import Path
 
+from . import features
 from .load import Load
 from .nodes import Node, Nodes, expect, expect_text, form_cluster, run, wait_for, wait_until_healthy
 
@@ -16,6 +17,8 @@ class Roll:
         self.pause = pause
         self.cluster = [nodes.add(f"node-{number}") for number in (1, 2, 3)]
         form_cluster(self.cluster, old)
+        self.has_features = self.cluster[0].feature_level() >= features.LEVEL
+        self.payloads = features.fill(self.cluster) if self.has_features else {}
         self.load = Load(self.cluster, clients_per_node=4, rate=rate)
 
     def run(self) -> None:
@@ -54,6 +57,13 @@ class Roll:
 
     def _done(self, step: str) -> None:
         time.sleep(self.pause)
+        if self.has_features:
+            features.verify_scan(self.cluster)
+            for node in self.cluster:
+                features.verify_keys(node)
+                features.verify_cluster(node)
+                features.verify_code(node)
+                features.use(self.payloads, node)
         self.load.check()
         print(f"{self.load.requests:8} requests: {step}", flush=True)
 
@@ -113,6 +123,8 @@ class Roll:
             run(self.old / "martlet-dump", "import", "--node", imported.address, dump)
             for node in (restored, imported):
                 self.load.verify(node)
+                if self.has_features:
+                    features.verify_keys(node)
                 node.stop()
         self._done("the previous release reads the new one's backup and dump")
 

@@ -79,6 +79,9 @@ def _prepare(binaries: Path, nodes: Nodes) -> Node:
 
 
 def _sample(node: Node) -> set[str]:
+    # Hot keys are sampled, and forgotten when their traffic ends.
+    for _ in range(50):
+        node.call("SET", "hot", "v")
     lines = {f"setting {name.decode()}" for name in node.call("CONFIG", "GET", "*")[::2]}
     lines |= {f"command {name.decode()}" for name in node.call("COMMAND", "LIST")}
     lines |= {f"info {name}" for name in node.info() if not TRANSIENT_INFO.match(name)}
