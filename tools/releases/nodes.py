@@ -16,7 +16,7 @@ WAIT_SECONDS_MAX = 120
 # Small, patient on a busy machine, and known to every release.
 SETTINGS: dict[str, object] = {
     "shards": "2", "partitions": "64", "memory": "64mb", "disk-floor": "16mb",
-    "request-timeout-ms": "10000",
+    "request-timeout-ms": "10000", "overload-delay-ms": "0",
 }  # fmt: skip
 
 _ports_used: set[int] = set()
