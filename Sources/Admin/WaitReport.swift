@@ -145,7 +145,7 @@ extension WaitReport {
         }
         let abort = orAbort(topology)
         return switch obstacle.cause {
-        case .diskFloor:
+        case .diskFloor, .diskExhausted:
             report(
                 .diskFloor, "has less free disk space than 'disk-floor', and accepts no data",
                 "free space there, or lower it with 'martletctl config set disk-floor SIZE'" + abort

@@ -58,6 +58,9 @@ public struct EvaluationInput: Sendable {
     /// The key's value of whichever type; nil if the key does not exist.
     var contents: KeyView.Contents? { current.map { .string($0.bytes) } ?? typed?.view?.contents }
 
+    /// Nil unless the key holds or has held a collection.
+    var collectionObject: Object? { typed?.object }
+
     /// As `TYPE` replies it.
     var typeName: String { exists ? typed?.object.typeName ?? "string" : "none" }
 

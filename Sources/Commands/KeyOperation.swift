@@ -20,7 +20,8 @@ struct KeyOperation: Sendable {
         static let showsContext = Traits(rawValue: 1 << 3)
         /// The client supplies the context to supersede, so no replica has to be read.
         static let suppliesContext = Traits(rawValue: 1 << 4)
-        /// May take a collection past `collection-max`: it undoes a removal, or consumes a stream.
+        /// May take a collection past `collection-max`, and a disk below its floor: it moves an
+        /// element, undoes a removal, or consumes a stream.
         static let undoesRemoval = Traits(rawValue: 1 << 5)
         /// May visit every element of a collection, however small its reply is.
         static let searchesCollection = Traits(rawValue: 1 << 6)

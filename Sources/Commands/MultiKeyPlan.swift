@@ -120,6 +120,13 @@ public struct MultiKeyPlan: Sendable {
         return plan
     }
 
+    /// Lets a blocking pop use `Reinsertion`, which earlier releases do not know.
+    public mutating func askForReceipts() {
+        guard var pop = command as? BlockingPop else { return }
+        pop.askForReceipts()
+        command = pop
+    }
+
     /// Notifies a blocking plan that its client has gone. A transaction runs to its end.
     public mutating func abandon() { if !isTransaction { updateBlocking { $0.abandon() } } }
 

@@ -116,6 +116,9 @@ public enum Operation: Sendable, Equatable {
     /// Whether it takes its key's lock in every consistency mode.
     public var alwaysLocks: Bool { traits.contains(.alwaysLocks) }
 
+    /// Whether it may store data below the disk floor, since queues cannot be drained without it.
+    public var mayUseReserve: Bool { traits.contains(.undoesRemoval) }
+
     /// Nil for any other operation.
     public var transactionStep: TransactionStep? {
         guard traits.contains(.isTransactionStep), case .step(let step) = engineOperation else {

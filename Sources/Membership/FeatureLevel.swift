@@ -24,6 +24,10 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let fileStreaming = collections
     /// Release 0.3.0.
     public static let fourth = FeatureLevel(rawValue: 4)
+    /// Writes that replicas take below their disk floor, so that a full cluster can be drained.
+    public static let diskReserve = fourth
+    /// Blocking pops that can be undone without undoing a deletion.
+    public static let popReceipts = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

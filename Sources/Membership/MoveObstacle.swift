@@ -18,6 +18,8 @@ public struct MoveObstacle: Hashable, Sendable {
         case comparing = 7
         /// It is to leave, and has only hints left to deliver.
         case hints = 8
+        /// It has used up its reserve too. Sent beside `diskFloor`, from feature level 4 on.
+        case diskExhausted = 9
     }
 
     public let cause: Cause

@@ -31,6 +31,8 @@ public enum Mutation: Sendable, Equatable {
     case setDeadline(DeadlineChange)
     /// Drops the values and keeps the context.
     case delete
+    /// Removes the last elements of a collection, which may yet be reinserted: see `isVacated`.
+    case vacate
     /// Writes elements of a collection. The TTL stays.
     indirect case edit(Edits)
     /// Replaces all that the coordinator knows of the key; an empty collection deletes it.
@@ -43,7 +45,7 @@ public enum Mutation: Sendable, Equatable {
     public var isOverwrite: Bool {
         switch self {
         case .assign, .delete, .replace(.string, _): true
-        case .increment, .incrementDecimal, .setDeadline, .edit, .replace: false
+        case .increment, .incrementDecimal, .setDeadline, .vacate, .edit, .replace: false
         }
     }
 }

@@ -12,6 +12,7 @@ extension Object {
     public mutating func write(
         _ mutation: Mutation, dot: Dot, stamp: Timestamp, nowMs: UInt64
     ) {
+        let isDiscarded = collections != nil && discardsQueue(mutation)
         switch mutation {
         case .assign(let bytes, let change):
             assign(bytes, change, dot: dot, stamp: stamp, nowMs: nowMs)
@@ -22,11 +23,13 @@ extension Object {
         case .setDeadline(let change):
             setDeadline(change, dot: dot, stamp: stamp, nowMs: nowMs)
         case .delete: dropEntries()
+        case .vacate: vacate()
         case .edit(let edits): edit(edits, WriteEvent(dot: dot, stamp: stamp), nowMs: nowMs)
         case .replace(let value, let deadlineMs):
             let event = WriteEvent(dot: dot, stamp: stamp)
             replace(by: value, deadlineMs: deadlineMs, event, nowMs: nowMs)
         }
+        if isDiscarded { noteDiscard(at: dot) }
         collections?.isExpired = false
         context.insert(dot)
     }

@@ -41,11 +41,13 @@ extension PeerMessage {
     func encode(into bytes: inout [UInt8]) {
         switch self {
         case .write(
-            let id, let key, let wantsDurability, let record, let patienceMs, let wantsUncovered):
+            let id, let key, let wantsDurability, let record, let patienceMs, let wantsUncovered,
+            let usesReserve):
             Self.encode(Kind.write, id, patienceMs, key, into: &bytes)
             let size = UInt64(record.count)
             bytes.append(addingCapacity: 1 + UInt64.varintSizeMax) { out in
-                out.append((wantsDurability ? 1 : 0) | (wantsUncovered ? 2 : 0))
+                out.append(
+                    (wantsDurability ? 1 : 0) | (wantsUncovered ? 2 : 0) | (usesReserve ? 4 : 0))
                 out.appendVarint(size)
             }
             bytes.append(contentsOf: record)
@@ -207,11 +209,12 @@ extension PeerMessage {
         case Kind.write:
             let patienceMs = try reader.readPatience()
             let key = try PeerKey(from: &reader)
-            let (wantsDurability, wantsUncovered) = try reader.readFlags()
+            let flags = try reader.readByte()
+            guard flags < 8 else { throw .invalid("flags") }
             let record = try reader.readSized()
             self = .write(
-                id: id, key: key, wantsDurability: wantsDurability, record: record,
-                patienceMs: patienceMs, wantsUncovered: wantsUncovered)
+                id: id, key: key, wantsDurability: flags & 1 != 0, record: record,
+                patienceMs: patienceMs, wantsUncovered: flags & 2 != 0, usesReserve: flags & 4 != 0)
         case Kind.hint:
             let target = try reader.readNode()
             let key = try PeerKey(from: &reader)

@@ -10,10 +10,12 @@ public import MartletEssentials
 /// what nobody waits for, and says so (`late`).
 public enum PeerMessage: Sendable, Equatable {
     /// Merge this object; answer `wrote`, or, where the sender wants to hear of it and the result
-    /// has more than it has sent, `wroteBeside`.
+    /// has more than it has sent, `wroteBeside`. With `usesReserve`, from feature level 4 on, a
+    /// replica takes it even below its disk floor.
     case write(
         id: UInt64, key: PeerKey, wantsDurability: Bool, record: [UInt8],
-        patienceMs: UInt32 = unlimitedPatienceMs, wantsUncovered: Bool = false)
+        patienceMs: UInt32 = unlimitedPatienceMs, wantsUncovered: Bool = false,
+        usesReserve: Bool = false)
     /// Keep this object for `target`, which cannot be reached and is to get it later; answer
     /// `wrote`.
     case hint(
@@ -85,7 +87,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// The number under which an answer is awaited; nil for messages that want none.
     public var requestID: UInt64? {
         switch self {
-        case .write(let id, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
+        case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _):
             id == 0 ? nil : id
@@ -101,7 +103,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// How long the sender waits for the answer, from the request's arrival on; 0: no longer.
     public var patienceMs: UInt32 {
         switch self {
-        case .write(_, _, _, _, let patienceMs, _), .check(_, _, _, let patienceMs),
+        case .write(_, _, _, _, let patienceMs, _, _), .check(_, _, _, let patienceMs),
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
@@ -121,10 +123,12 @@ public enum PeerMessage: Sendable, Equatable {
         guard ms > 0, patienceMs != Self.unlimitedPatienceMs else { return self }
         let left = UInt32(clamping: UInt64(patienceMs) - min(ms, UInt64(patienceMs)))
         switch self {
-        case .write(let id, let key, let wantsDurability, let record, _, let wantsUncovered):
+        case .write(
+            let id, let key, let wantsDurability, let record, _, let wantsUncovered, let usesReserve
+        ):
             return .write(
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
-                patienceMs: left, wantsUncovered: wantsUncovered)
+                patienceMs: left, wantsUncovered: wantsUncovered, usesReserve: usesReserve)
         case .check(let id, let key, let fingerprint, _):
             return .check(id: id, key: key, fingerprint: fingerprint, patienceMs: left)
         case .lock(let id, let key, let mode, let fingerprint, _):

@@ -132,7 +132,7 @@ public struct WriteQuorum: Sendable {
         }
     }
 
-    private var requirement: Requirement { Requirement(w: Int(w), pw: Int(pw), dw: Int(dw)) }
+    public var requirement: Requirement { Requirement(w: Int(w), pw: Int(pw), dw: Int(dw)) }
 
     /// Begins anew, for another write under the same requirement.
     public mutating func restart() {

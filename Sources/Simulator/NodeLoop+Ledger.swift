@@ -113,7 +113,7 @@ extension NodeLoop {
             case .write(.put(.hints, let name, let value)):
                 key = try? HintRecord.parseKey(name)
                 record = (try? HintRecord.parseValue(value))?.record ?? []
-            case .send(_, .write(_, let peerKey, _, let sent, _, _), _, _),
+            case .send(_, .write(_, let peerKey, _, let sent, _, _, _), _, _),
                 .send(_, .hint(_, _, let peerKey, _, let sent), _, _):
                 (key, record) = (ObjectKey(peerKey), sent)
             default: continue

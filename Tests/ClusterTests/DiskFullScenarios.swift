@@ -62,17 +62,16 @@ extension ClusterScenarios.DiskFullScenarios {
         }
         #expect(try node.call("SET", "other", "1").isError("DISKFULL"))
         #expect(try node.call("GET", "small") == .bulk("1"))
-        // Now not even a delete can be stored: the client hears of it in time, and the others go
-        // on.
+        // Now not even a delete can be stored: it is refused, and has no effect.
         #expect(try node.call("DEL", keys[1]).isError("DISKFULL"))
-        #expect(try node.call("GET", keys[1]).isError("DISKFULL"))
+        #expect(try node.call("STRLEN", keys[1]) == .integer(1 << 20))
         #expect(try node.call("GET", "small") == .bulk("1"))
         #expect(node.isRunning)
         try disk?.empty()
         try wait(for: "writes to go on") { try node.call("SET", "other", "2") == .ok }
         try wait(for: "the node to be ready") { try node.get("/ready").status == 200 }
         #expect(try write("second", to: node, limit: 5).count == 5)
-        #expect(try node.call("GET", keys[1]) == .null)
+        #expect(try node.call("DEL", keys[1]) == .integer(1))
         #expect(try node.call("GET", "small") == .bulk("1"))
         #expect(try node.stop() == .exited(0))
     }

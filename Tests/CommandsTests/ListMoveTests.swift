@@ -90,7 +90,7 @@ import Testing
     }
 
     @Test func `an element that cannot be put back is in the error`() throws {
-        let (error, from, _) = try move(["rpush": Self.refused, "martlet.return": Self.refused])
+        let (error, from, _) = try move(["rpush": Self.refused, "martlet.reinsert": Self.refused])
         #expect(error?.outcome == .partlyDone && from == list("b"))
         #expect(error?.message.hasSuffix("\"a\"") == true)
     }

@@ -106,7 +106,7 @@ enum PeerSamples {
                 id: id, key: drawKey(using: &random), wantsDurability: random.oneIn(2),
                 record: bytes(300, using: &random),
                 patienceMs: UInt32.random(in: 0...2000, using: &random),
-                wantsUncovered: random.oneIn(2))
+                wantsUncovered: random.oneIn(2), usesReserve: random.oneIn(2))
         case 1:
             return .check(id: id, key: drawKey(using: &random), fingerprint: random.next())
         case 2:

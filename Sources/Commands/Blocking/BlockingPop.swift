@@ -18,6 +18,8 @@ struct BlockingPop: BlockingCommand {
     private var stage = Stage.idle
     private var isRetry = false
     private var isAbandoned = false
+    /// Nil below feature level 4.
+    private var receipt: [UInt8]?
 
     init(_ pop: MultiPop, isFlat: Bool, timeout: [UInt8]) throws(CommandFailure) {
         wait = try BlockingWait(
@@ -35,6 +37,8 @@ struct BlockingPop: BlockingCommand {
         self.isRetry = isRetry
     }
 
+    mutating func askForReceipts() { pop.askForReceipts() }
+
     mutating func abandon() {
         isAbandoned = true
         pop.untried = []
@@ -46,7 +50,7 @@ struct BlockingPop: BlockingCommand {
             return restored(requests, replies, attempt: attempt)
         }
         if let error = replies.first, error.isError { return .finished(error) }
-        let step = pop.advance(replies)
+        let step = pop.advance(replies.map { takeReceipt(from: $0) })
         guard case .finished(let reply) = step else {
             stage = .popping
             return step
@@ -54,11 +58,28 @@ struct BlockingPop: BlockingCommand {
         guard case .array(let parts) = reply, case .bulk(let key) = parts.first,
             case .array(let elements) = parts.last, let first = elements.first
         else { return step }
+        if isAbandoned, let receipt {
+            let words = elements.flatMap { element -> [Reply] in
+                if case .array(let scored) = element { scored } else { [element] }
+            }
+            let operation = Reinsertion.operation(
+                end: pop.end.rawValue, receipt: receipt, words.map(\.bytes))
+            return restore([KeyRequest(key: key, operation: operation)], attempt: 1)
+        }
         // In reverse, so that a list gets its order back.
         if isAbandoned { return restore(elements.reversed().map { undo($0, on: key) }, attempt: 1) }
         guard isFlat else { return step }
         if case .array(let scored) = first { return .finished(.array([.bulk(key)] + scored)) }
         return .finished(.array([.bulk(key), first]))
+    }
+
+    private mutating func takeReceipt(from reply: Reply) -> Reply {
+        guard case .array(let parts) = reply, parts.count == 2, case .bulk(let bytes) = parts[1]
+        else { return reply }
+        // Two elements of a list, without a receipt.
+        if case .bulk = parts[0] { return reply }
+        receipt = bytes
+        return parts[0]
     }
 
     private func undo(_ element: Reply, on key: [UInt8]) -> KeyRequest {

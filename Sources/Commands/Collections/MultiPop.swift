@@ -15,7 +15,7 @@ struct MultiPop: MultiKeyCommand {
 
         var isOfSortedSet: Bool { Self.ofSortedSets.contains(self) }
 
-        fileprivate var command: String {
+        var command: String {
             switch self {
             case .left: "LPOP"
             case .right: "RPOP"
@@ -28,12 +28,19 @@ struct MultiPop: MultiKeyCommand {
     var untried: ArraySlice<[UInt8]>
     let end: End
     private var current: [UInt8] = []
-    private let pop: Operation
+    private var pop: Operation
+    private let count: Int
 
     init(keys: [[UInt8]], from end: End, count: Int) {
         untried = keys[...]
         self.end = end
+        self.count = count
         pop = Operation(end.command, String(count))
+    }
+
+    /// See `Reinsertion`. The caller takes the receipt out of each reply.
+    mutating func askForReceipts() {
+        pop = Operation("martlet.borrow", end.rawValue, String(count))
     }
 
     /// Parses `numkeys key... end [COUNT count]`, which starts at the argument `start`.

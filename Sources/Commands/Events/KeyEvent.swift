@@ -69,8 +69,15 @@ public struct KeyEvent: Sendable, Equatable {
         case "rpoplpush": [KeyEvent("lpush", .list), KeyEvent("rpop", .list)]
         case "lmove", "martlet.rotate":
             [atEnd("push", operation, argument: 4), atEnd("pop", operation, argument: 3)]
-        case "martlet.take": [atEnd("pop", operation, argument: 2)]
-        case "martlet.return": [atEnd("push", operation, argument: 2)]
+        case "martlet.borrow" where keywords(of: operation, 2..<3) == ["min"]:
+            [KeyEvent("zpopmin", .sortedSet)]
+        case "martlet.borrow" where keywords(of: operation, 2..<3) == ["max"]:
+            [KeyEvent("zpopmax", .sortedSet)]
+        case "martlet.reinsert"
+        where keywords(of: operation, 2..<3).contains { $0 == "min" || $0 == "max" }:
+            [KeyEvent("zadd", .sortedSet)]
+        case "martlet.take", "martlet.borrow": [atEnd("pop", operation, argument: 2)]
+        case "martlet.return", "martlet.reinsert": [atEnd("push", operation, argument: 2)]
         case "sadd", "srem", "spop": [KeyEvent(name, .set)]
         case "martlet.srem": [KeyEvent("srem", .set)]
         case "hset", "hmset", "hsetnx": [KeyEvent("hset", .hash)]
@@ -140,7 +147,7 @@ public struct KeyEvent: Sendable, Equatable {
         case .assign: [KeyEvent("set", .string)]
         case .setDeadline(.set): [expire]
         case .setDeadline: [KeyEvent("persist", .generic)]
-        case .increment, .incrementDecimal, .delete, .edit, .replace, nil: []
+        case .increment, .incrementDecimal, .delete, .vacate, .edit, .replace, nil: []
         }
     }
 }

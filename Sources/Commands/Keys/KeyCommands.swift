@@ -73,7 +73,8 @@ enum KeyCommands {
 
     private static func delete(_: ArgumentList) -> KeyOperation {
         KeyOperation(.readModifyWrite, workload: .constant) { input in
-            input.exists ? Outcome(.integer(1), .delete) : Outcome(.integer(0))
+            if input.exists { return Outcome(.integer(1), .delete) }
+            return Outcome(.integer(0), input.collectionObject?.isVacated == true ? .delete : nil)
         }
     }
 

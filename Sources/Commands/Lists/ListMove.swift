@@ -60,7 +60,7 @@ struct ListMove: MultiKeyCommand {
     private enum Stage: Sendable {
         case new, checking
         case popping(expected: [UInt8]?, attempt: Int)
-        case pushing([UInt8])
+        case pushing([UInt8], usesReserve: Bool)
         case restoring([UInt8], cause: ErrorLine, attempt: Int)
     }
 
@@ -68,6 +68,8 @@ struct ListMove: MultiKeyCommand {
     private let destination: [UInt8]
     private let ends: (from: ListEnd, to: ListEnd)
     private var stage = Stage.new
+    /// See `Reinsertion`.
+    private var receipt: [UInt8]?
 
     init(_ source: [UInt8], _ destination: [UInt8], ends: (from: ListEnd, to: ListEnd)) {
         self.source = source
@@ -98,12 +100,20 @@ struct ListMove: MultiKeyCommand {
             guard !replies[1].isError else { return Self.unchanged(replies[1]) }
             return pop(expecting: element, attempt: 1)
         case .popping(let expected, let attempt): return popped(replies[0], expected, attempt)
-        case .pushing(let element):
+        case .pushing(let element, let usesReserve):
             guard let cause = replies[0].errorLine else { return .finished(.bulk(element)) }
+            // A move adds no data, and the push has passed the check of the list's size.
+            if cause.code == "DISKFULL", cause.outcome == .notDone, !usesReserve {
+                stage = .pushing(element, usesReserve: true)
+                let arguments = [Array(ends.to.rawValue.utf8), element]
+                return .each([destination], Operation("martlet.return", arguments: arguments))
+            }
             return restore(element, cause, attempt: 1)
         case .restoring(let element, let cause, let attempt):
             guard let failure = replies[0].errorLine else { return Self.restored(after: cause) }
             if failure.outcome == .notDone, attempt < Self.attemptsMax {
+                // A node of an earlier release knows no receipts.
+                if failure.code == "ERR" { receipt = nil }
                 return restore(element, cause, attempt: attempt + 1)
             }
             return Self.lost(element, cause, failure)
@@ -112,15 +122,20 @@ struct ListMove: MultiKeyCommand {
 
     private mutating func pop(expecting element: [UInt8]?, attempt: Int) -> MultiKeyPlan.Step {
         stage = .popping(expected: element, attempt: attempt)
-        let arguments = [Array(ends.from.rawValue.utf8)] + (element.map { [$0] } ?? [])
+        let arguments =
+            [Array(ends.from.rawValue.utf8)] + (element.map { [$0, Array("RECEIPT".utf8)] } ?? [])
         return .each([source], Operation("martlet.take", arguments: arguments))
     }
 
     private mutating func popped(_ reply: Reply, _ expected: [UInt8]?, _ attempt: Int)
         -> MultiKeyPlan.Step
     {
+        var reply = reply
+        if case .array(let parts) = reply, parts.count == 2, case .bulk(let bytes) = parts[1] {
+            (reply, receipt) = (parts[0], bytes)
+        }
         if case .bulk(let element) = reply {
-            stage = .pushing(element)
+            stage = .pushing(element, usesReserve: false)
             let push = Operation(ends.to == .left ? "LPUSH" : "RPUSH", arguments: [element])
             return .each([destination], push)
         }
@@ -137,6 +152,11 @@ struct ListMove: MultiKeyCommand {
         -> MultiKeyPlan.Step
     {
         stage = .restoring(element, cause: cause, attempt: attempt)
+        if let receipt {
+            return .each(
+                [source],
+                Reinsertion.operation(end: ends.from.rawValue, receipt: receipt, [element]))
+        }
         let arguments = [Array(ends.from.rawValue.utf8), element]
         return .each([source], Operation("martlet.return", arguments: arguments))
     }
@@ -192,7 +212,8 @@ struct ListMove: MultiKeyCommand {
 
     private static func rotate(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let (from, to) = try ends(arguments)
-        return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
+        return KeyOperation(.readModifyWrite, traits: .undoesRemoval) {
+            input throws(CommandFailure) in
             guard let list = try input.list() else { return Outcome(.null) }
             let indices = from.indices(1, of: list)
             let element = list.element(at: indices.lowerBound)
@@ -212,19 +233,24 @@ struct ListMove: MultiKeyCommand {
         }
     }
 
-    /// `martlet.take key end [expected]` replies like a pop, or with an array of the element at
-    /// that end if it is not the expected one.
+    /// `martlet.take key end [expected [RECEIPT]]` replies like a pop, or with an array of the
+    /// element at that end if it is not the expected one. With `RECEIPT`, which earlier releases
+    /// ignore, a popped element comes in an array with its receipt.
     private static func take(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let end = try ListEnd(arguments.keyword(2))
         let expected = arguments.argumentCount > 3 ? arguments.argument(3) : nil
-        return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
+        let wantsReceipt = arguments.argumentCount > 4
+        // With this trait a full disk refuses it if it would refuse to take the element back.
+        return KeyOperation(.readModifyWrite, traits: .undoesRemoval) {
+            input throws(CommandFailure) in
             guard let list = try input.list() else { return Outcome(.null) }
             let indices = end.indices(1, of: list)
             let element = list.element(at: indices.lowerBound)
             guard element == expected ?? element else { return Outcome(.array([.bulk(element)])) }
-            // With the empty push it is not a pure removal, so a full disk refuses it, as it would
-            // refuse to take the element back.
-            return Outcome(.bulk(element), .edit(.list([.remove(indices), end.push([])])))
+            let reply: Reply =
+                wantsReceipt
+                ? .array([.bulk(element), Reinsertion.receipt(input)]) : .bulk(element)
+            return Outcome(reply, .edit(.list([.remove(indices)])))
         }
     }
 }

@@ -15,7 +15,7 @@ public enum CommandTable {
         SortedSetCommands.all,
         BlockingCommands.onSortedSets,
         ListCommands.all,
-        BlockingCommands.onLists,
+        BlockingCommands.onLists, Reinsertion.all,
         HyperLogLogCommands.all,
         GeoCommands.all,
         StreamCommands.all,

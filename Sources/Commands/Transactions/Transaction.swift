@@ -94,6 +94,8 @@ public struct Transaction: MultiKeyCommand {
     private var failures = 0
     /// Whether it has met a linearizable key.
     private var needsLog = false
+    /// Nil until an attempt has met a full disk.
+    private var balance: SpaceBalance?
     var commit = Commit()
     var aftermath: Aftermath?
 
@@ -129,7 +131,7 @@ public struct Transaction: MultiKeyCommand {
     }
 
     func request(_ kind: TransactionStep.Kind, on key: TransactionKey) -> KeyRequest {
-        var request = key.request(TransactionStep(id, kind))
+        var request = key.request(TransactionStep(id, kind, usesReserve: balance != nil))
         request.consistency = options.consistency
         return request
     }
@@ -206,7 +208,8 @@ public struct Transaction: MultiKeyCommand {
     {
         var results: [Reply] = []
         for (key, reply) in zip(keys, replies) {
-            guard case .array(let parts) = reply, parts.count == 2 else { return fail(reply) }
+            guard case .array(let parts) = reply, parts.count >= 2 else { return fail(reply) }
+            balance?.note(parts[2...], of: key)
             if parts[1] == .integer(1), dirty.insert(key).inserted { written.append(key) }
             results.append(parts[0])
         }
@@ -218,6 +221,8 @@ public struct Transaction: MultiKeyCommand {
         switch body.advance(replies) {
         case .later: return .later
         case .aborted(let reply): return release(.reply(reply))
+        case .finished where balance?.mayCommit == false:
+            return release(.reply(TransactionStep.diskFull))
         case .finished(let reply): return beginCommit(reply)
         case .requests(let requests, let command):
             invariant(!requests.isEmpty, "a transaction's step has no request")
@@ -270,6 +275,7 @@ public struct Transaction: MultiKeyCommand {
         }
         failures += 1
         let line = error.errorLine ?? ErrorLine("ERR", .notDone, "a malformed response")
+        if line.code == "DISKFULL" { balance = SpaceBalance() }
         // After a timeout the client has waited long enough for one more attempt at most.
         if line.code == "NOQUORUM" { failures += 1 }
         guard failures > Self.failuresMax || error == TransactionStep.unavailable else {
@@ -306,6 +312,7 @@ public struct Transaction: MultiKeyCommand {
                 return .finished(.error("TRYAGAIN", .notDone, text))
             }
             id.serial += 1
+            if balance != nil { balance = SpaceBalance() }
             id.isLinearizable = needsLog
             body.restart()
             (dirty, written, waiting, writtenSize, commit) = ([], [], nil, 0, Commit())

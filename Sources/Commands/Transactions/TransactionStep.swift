@@ -37,11 +37,16 @@ public struct TransactionStep: Sendable, Equatable {
     /// The key is linearizable, and the transaction's ID is not.
     public static let needsLog = Reply.error("TXLOG", .notDone, "the key is linearizable")
 
+    public static let diskFull = Reply.error(
+        "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
     /// The most bytes of records that a decision holds.
     public static let recordsSizeMax = 16 << 20
 
     public let id: TransactionID
     public let kind: Kind
+    /// Whether a `run` may add data below the disk floor, and reports to `SpaceBalance`. Earlier
+    /// releases ignore it.
+    public private(set) var usesReserve = false
 
     // On the wire: `martlet.step`, the key, the ID followed by the kind's number and its numbers,
     // and then its other arguments.
@@ -52,7 +57,8 @@ public struct TransactionStep: Sendable, Equatable {
         needsCollections: true,
         run: .key { arguments throws(CommandFailure) in try TransactionStep(arguments).body })
 
-    init(_ id: TransactionID, _ kind: Kind) {
+    init(_ id: TransactionID, _ kind: Kind, usesReserve: Bool = false) {
+        self.usesReserve = usesReserve
         self.id = id
         self.kind = kind
     }
@@ -71,6 +77,7 @@ public struct TransactionStep: Sendable, Equatable {
             guard case .key(let inner) = Invocation.interpret(arguments: Array(rest.dropFirst())),
                 inner.operation.mayRunInTransaction
             else { throw .syntax }
+            usesReserve = flags & 1 != 0
             kind = .run(inner.operation, command: String(decoding: rest[0], as: UTF8.self))
         case 3: kind = .prepare
         case 4: kind = .commit(record: rest.first)
@@ -98,7 +105,7 @@ public struct TransactionStep: Sendable, Equatable {
         case .begin(let ms, let mayWrite, let mayWait):
             (number, flags, leaseMs) = (1, (mayWrite ? 1 : 0) | (mayWait ? 2 : 0), ms)
         case .run(let inner, let command):
-            number = 2
+            (number, flags) = (2, usesReserve ? 1 : 0)
             rest = [Array(command.utf8)] + inner.nestedArguments
         case .prepare: number = 3
         case .commit(let record): (number, rest) = (4, record.map { [$0] } ?? [])

@@ -24,6 +24,10 @@ extension Coordination {
             context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
         case .transaction(let slot, let number):
             transactions.noteReply(slot, number, reply, after: hold)
+        case .probe(let subject):
+            failedWrites.endProbe(
+                of: subject, hasFailed: reply.isError, nowNs: context.now.monotonicNs)
+            if !reply.isError { wakeRetries(&context) }
         }
     }
 

@@ -44,6 +44,7 @@ struct Coordination: Sendable {
     var reads = ReadRounds()
     var writes = WriteRounds()
     var lastWrites = LastWrites()
+    var failedWrites = FailedWrites()
     var keyLocks = KeyLocks()
     /// The locks that running transactions keep. Looked up and never iterated.
     var keptLocks: [ObjectKey: HeldLocks] = [:]
@@ -103,6 +104,13 @@ struct Coordination: Sendable {
     mutating func noteDisk(storingMax bytes: Int, _ context: inout ShardContext) {
         if context.work.noteDisk(storingMax: bytes), queues.first(in: .disk) != nil {
             heavyWork.noteDiskCaughtUp(nowNs: context.now.monotonicNs)
+        }
+    }
+
+    /// Reads are forwarded from now on, and must not overtake their connections' writes.
+    mutating func noteSpaceExhausted() {
+        for write in writes.unanswered {
+            if case .client = write.source { ownWrites.insert(write) }
         }
     }
 
@@ -217,6 +225,7 @@ struct Coordination: Sendable {
         gate.tick(&context)
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
+        failedWrites.tick(nowNs: context.now.monotonicNs)
         stalledPeers.tick(nowNs: context.now.monotonicNs)
         expireBranches(&store, &context)
         expireLocks(&store, &context)

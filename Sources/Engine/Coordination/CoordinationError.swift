@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletRESP
 
 /// Error replies. The texts are released, and clients may act on them.
@@ -10,8 +11,9 @@ enum CoordinationError {
         "TRYAGAIN", .notDone, "the other members have not told yet by what they serve")
     static let writesHeld = Reply.error(
         "TRYAGAIN", .notDone, "members are changing; writes are held for a moment")
-    static let diskFull = Reply.error(
-        "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
+    static let diskFull = TransactionStep.diskFull
+    static let stillFailing = Reply.error(
+        "NOQUORUM", .notDone, "the key's replicas are not acknowledging writes in time")
     static let unknownKey = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
     static let lockTimeout = Reply.error(

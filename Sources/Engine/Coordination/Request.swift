@@ -13,12 +13,15 @@ public struct Request: Sendable {
         case peer(LinkID, id: UInt64)
         /// A part of the transaction that this shard runs on keys of the slot.
         case transaction(slot: UInt16, number: UInt32)
+        /// The shard itself: see `FailedWrites`.
+        case probe(subject: UInt64)
 
         var source: RequestSource {
             switch self {
             case .client(let number): .client(number >> 32)
             case .peer(let link, _): .peer(link)
             case .transaction(let slot, _): .transaction(slot: slot)
+            case .probe: .transaction(slot: .max)
             }
         }
     }
@@ -46,6 +49,8 @@ public struct Request: Sendable {
     public var operation: Operation
     public var consistency: Consistency
     var locking = Locking.none
+    /// See `TransactionStep.usesReserve`.
+    var usesReserve = false
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max
@@ -71,7 +76,7 @@ public struct Request: Sendable {
     var mayBeForwarded: Bool {
         switch origin {
         case .client: true
-        case .peer, .transaction: false
+        case .peer, .transaction, .probe: false
         }
     }
 }

@@ -89,6 +89,8 @@ public struct DataPlane: Sendable {
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow, let isExhausted):
             (context.isSpaceLow, context.isSpaceExhausted) = (isLow, isExhausted)
+            if isExhausted { coordination.noteSpaceExhausted() }
+        case .fullPeersChanged(let peers): context.fullPeers = peers
         case .diskBacklogChanged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
         case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):

@@ -46,6 +46,7 @@ public enum ShardEvent: Sendable {
     case epochCeilingRaised(UInt64)
     /// `isExhausted`: no batch after the open one is written until space returns.
     case spaceChanged(isLow: Bool, isExhausted: Bool = false)
+    case fullPeersChanged(FullPeers)
     /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
     case diskBacklogChanged(storingMax: Int)
     /// This node's wall clock has entered or left the allowed drift.

@@ -11,18 +11,8 @@ enum ObjectMutation {
     case dynamo(value: [UInt8]?, seen: Sighting)
     /// An object with foreign dots. Boxed because it is rare.
     indirect case imported(Object)
-
-    /// Whether it may make the data larger; such writes are refused when the disk is nearly full.
-    var addsData: Bool {
-        switch self {
-        case .plain(.assign), .plain(.increment), .plain(.incrementDecimal): true
-        case .plain(.setDeadline), .plain(.delete): false
-        case .plain(.edit(let edits)): !edits.isRemoval
-        case .plain(.replace): true
-        case .dynamo(let value, _): value != nil
-        case .imported: true
-        }
-    }
+    /// A write event that changes no value: see `FailedWrites`.
+    case probe
 }
 
 extension ObjectMutation {
@@ -37,6 +27,8 @@ struct Delta {
     enum Source {
         /// A write, hint or repair that was sent to this node.
         case pushed
+        /// The same, if its quorum depends on this node. It is merged even below the disk floor.
+        case needed
         /// A copy that this node asked for. It is merged even on a nearly full disk, takes no
         /// snapshot, and expires nothing, since more copies may follow.
         case fetched

@@ -85,6 +85,7 @@ extension StagedObject {
         case .plain(let plain): entry.object.write(plain, dot: dot, stamp: stamp, nowMs: nowMs)
         case .dynamo(let value, let seen):
             entry.object.write(value, seen: seen, dot: dot, stamp: stamp)
+        case .probe: entry.object.note(dot)
         case .imported: fatalError("a linearizable key imports no dots")
         }
         lastDot = dot

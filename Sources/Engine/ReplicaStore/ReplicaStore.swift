@@ -135,6 +135,10 @@ struct ReplicaStore: Sendable {
             if injected(.putCoversUnseen) { covered = cache[handle].object.sighting }
             cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp)
             if cache[handle].object.entries.count > 1 { context.counters.siblingsMade += 1 }
+        case .probe:
+            change = .event
+            dot = nextDot(handle: handle, seen: nil, &context)
+            cache[handle].object.note(dot)
         case .imported(let object):
             // The new dot moves this node past imported actors with its node number.
             dot = nextDot(handle: handle, seen: object.context, &context)
@@ -329,21 +333,22 @@ struct ReplicaStore: Sendable {
         let flushStamp = context.routing.flushStamp
         guard flushStamp > .zero, delta.head.hasEvent(upTo: flushStamp) else {
             return join(
-                delta.head, delta.headRecord, delta.change, handle: handle, source == .fetched,
+                delta.head, delta.headRecord, delta.change, handle: handle, source,
                 &context)
         }
         var rest = delta.head
         rest.dropEntries(upTo: flushStamp)
-        return join(rest, nil, .other, handle: handle, source == .fetched, &context)
+        return join(rest, nil, .other, handle: handle, source, &context)
     }
 
     /// Merges an object that has no flushed entries.
     private mutating func join(
         _ incoming: Object, _ record: [UInt8]?, _ change: ObjectChange, handle: CacheHandle,
-        _ isFetched: Bool, _ context: inout ShardContext
+        _ source: Delta.Source, _ context: inout ShardContext
     ) -> StoreRefusal? {
+        let isFetched = source == .fetched
         if context.isSpaceExhausted, !isFetched { return .diskFull }
-        if context.isSpaceLow, !isFetched, incoming.isLive(nowMs: context.now.wallMs),
+        if context.isSpaceLow, source == .pushed, incoming.isLive(nowMs: context.now.wallMs),
             !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
         {
             return .diskFull

@@ -89,7 +89,7 @@ struct EarlyMessages: Sendable {
 extension PeerMessage {
     fileprivate var payloadSize: Int {
         switch self {
-        case .write(_, _, _, let record, _, _), .hint(_, _, _, _, let record): record.count
+        case .write(_, _, _, let record, _, _, _), .hint(_, _, _, _, let record): record.count
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .log(let message):
             if case .append(let append) = message.body {

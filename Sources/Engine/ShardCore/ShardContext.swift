@@ -27,6 +27,7 @@ struct ShardContext: Sendable {
     var isSpaceLow = false
     /// No batch is written, so whatever waits for one would time out.
     var isSpaceExhausted = false
+    var fullPeers = FullPeers()
     var feed = FeedInterest.none
     private var timeouts = PeerTimeouts()
 
@@ -103,6 +104,13 @@ struct ShardContext: Sendable {
         after hold: Hold = .none
     ) {
         effects.append(.send(node, message, by: replicas.view, after: hold))
+    }
+
+    /// How many primaries other than this node are reachable and above their disk floor.
+    func countPeersWithSpace(in replicas: ReplicaSet) -> Int {
+        replicas.nodes[..<replicas.primaries].count {
+            $0 != routing.node && routing.canReach($0) && !fullPeers.low.contains($0)
+        }
     }
 
     /// `node` has refused a request.

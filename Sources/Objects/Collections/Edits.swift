@@ -25,6 +25,19 @@ public enum Edits: Sendable, Equatable {
         }
     }
 
+    /// Whether they change only the TTLs of fields, or a stream without adding entries.
+    public var isBookkeeping: Bool {
+        switch self {
+        case .hash(let edits):
+            edits.allSatisfy { if case .setDeadline = $0 { true } else { false } }
+        case .stream(let edits):
+            edits.writes.allSatisfy {
+                !$0.name.starts(with: StreamName.entries)
+            }
+        case .set, .sortedSet, .list, .hyperLogLog: false
+        }
+    }
+
     var type: CollectionType {
         switch self {
         case .hash: .hash

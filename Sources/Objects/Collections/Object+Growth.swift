@@ -5,7 +5,8 @@ extension Mutation {
     /// Whether it writes a record that needs the feature level of collections.
     public var writesCollection: Bool {
         switch self {
-        case .assign, .increment, .incrementDecimal, .setDeadline, .delete, .replace(.string, _):
+        case .assign, .increment, .incrementDecimal, .setDeadline, .delete, .vacate,
+            .replace(.string, _):
             false
         case .edit, .replace: true
         }
@@ -39,7 +40,7 @@ extension Object {
     /// that merges have taken past the limit can still be changed and emptied.
     public func wouldExceed(_ sizeMax: Int, after mutation: Mutation, nowMs: UInt64) -> Bool {
         switch mutation {
-        case .assign, .increment, .incrementDecimal, .setDeadline, .delete: return false
+        case .assign, .increment, .incrementDecimal, .setDeadline, .delete, .vacate: return false
         case .replace(let value, _): return value.storedSize > sizeMax
         case .edit(let edits):
             let size = payloadSize

@@ -40,6 +40,7 @@ enum ControlNews: Sendable {
     case writesHeld(Bool)
     case clockJudged(ClockJudgement)
     case peerJudged(NodeNumber, Liveness)
+    case fullPeersChanged(FullPeers)
 }
 
 /// What control uses of the node, from any thread.

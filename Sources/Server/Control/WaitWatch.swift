@@ -6,9 +6,10 @@ internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlatform
 internal import MartletSettings
+internal import MartletStorage
 
 /// Exchanges with the other members what holds a plan back, publishes that for reports, and logs
-/// the waits that last.
+/// the waits that last. It also tells the shards which members lack disk space.
 ///
 /// Confined to the control loop.
 struct WaitWatch {
@@ -28,6 +29,8 @@ struct WaitWatch {
     private var nextLookNs: UInt64 = 0
     private var own: [MoveObstacle] = []
     private var nextSendNs: UInt64 = 0
+    private var space = SpaceState.ample
+    private var fullPeers = FullPeers()
     /// By sender. Looked up and never iterated.
     private var received: [NodeNumber: (obstacles: [MoveObstacle], untilNs: UInt64)] = [:]
     /// When each of the present waits is logged next. Looked up and never iterated.
@@ -35,17 +38,19 @@ struct WaitWatch {
 
     mutating func receive(_ obstacles: [MoveObstacle], from node: NodeNumber, nowNs: UInt64) {
         received[node] = (obstacles, nowNs + Self.expiryNs)
+        nextLookNs = 0
     }
 
-    /// A member has connected, and may know nothing yet.
-    mutating func repeatSoon() { nextSendNs = 0 }
+    /// A member has connected, and may know nothing yet, or the obstacles of an earlier run.
+    mutating func repeatSoon() { (nextSendNs, nextLookNs) = (0, 0) }
 
     mutating func tick(
         _ plane: ControlPlane, _ host: any ControlHost, _ services: any ControlServices
     ) {
         let now = host.loop.now
         let nowNs = now.monotonicNs
-        guard nowNs >= nextLookNs else { return }
+        guard nowNs >= nextLookNs || space != services.storage.spaceState else { return }
+        space = services.storage.spaceState
         nextLookNs = nowNs + Self.periodNs
         let topology = host.topology
         send(services.moveObstacles(topology, as: host.number) + plane.obstacles, host, nowNs)
@@ -55,13 +60,28 @@ struct WaitWatch {
         where !all.contains(obstacle) {
             all.append(obstacle)
         }
+        noteFullPeers(in: all.filter { $0.node != host.number }, services)
+        all.removeAll { $0.cause == .diskExhausted }
         services.reachability.note(all, hasLeader: plane.consensusStatus(now: now).leader != nil)
         let waits = services.reachability.current.waits(host.configuration, as: host.number)
         log(waits.filter(\.isBlocking), services.log, nowNs)
     }
 
+    private mutating func noteFullPeers(
+        in obstacles: [MoveObstacle], _ services: any ControlServices
+    ) {
+        let found = FullPeers(
+            low: obstacles.filter { $0.cause == .diskFloor }.map(\.node),
+            exhausted: obstacles.filter { $0.cause == .diskExhausted }.map(\.node))
+        guard found != fullPeers else { return }
+        fullPeers = found
+        services.tellShards(.fullPeersChanged(found))
+    }
+
     private mutating func send(_ found: [MoveObstacle], _ host: any ControlHost, _ nowNs: UInt64) {
-        guard found != own || !found.isEmpty && nowNs >= nextSendNs else { return }
+        // Release 0.1.0 logs each such message.
+        let hasNewLink = nextSendNs == 0 && host.topology.featureLevel >= .topologySections
+        guard hasNewLink || found != own || !found.isEmpty && nowNs >= nextSendNs else { return }
         (own, nextSendNs) = (found, nowNs + Self.repeatNs)
         let bytes = ControlMessage.obstacles(found).encoded()
         for member in host.topology.activeMembers where member.number != host.number {

@@ -38,7 +38,8 @@ extension Shard: PeerHost {
     ) {
         let position: Position
         switch message {
-        case .write(_, let key, _, _, _, _), .check(_, let key, _, _), .hint(_, _, let key, _, _),
+        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _),
+            .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .cellsWanted(_, let key, _):
             position = Position(rawValue: key.position)
@@ -93,7 +94,7 @@ extension Shard: PeerHost {
         _ header: PeerFrameHeader
     ) {
         var lookup: Prefetch.Lookup?
-        if case .write(_, let key, _, _, _, _) = message {
+        if case .write(_, let key, _, _, _, _, _) = message {
             lookup = .write(Position(rawValue: key.position))
         } else if case .check(_, let key, _, _) = message {
             lookup = .read(Position(rawValue: key.position))

@@ -257,6 +257,7 @@ final class Shard {
                 noteWritten(batch)
                 resumeHeld()
             case .news(.writesHeld(let areHeld)): apply(.writesHeld(areHeld))
+            case .news(.fullPeersChanged(let peers)): apply(.fullPeersChanged(peers))
             case .news(.clockJudged(let judgement)): apply(.clockJudged(judgement))
             case .news(.peerJudged(let node, let liveness)):
                 apply(.peerJudged(node, liveness))

@@ -49,6 +49,9 @@ extension NodeServices: ControlServices {
         if storage.spaceState == .exhausted || storage.spaceState == .low {
             causes.append(.diskFloor)
         }
+        if storage.spaceState == .exhausted, topology.featureLevel >= .diskReserve {
+            causes.append(.diskExhausted)
+        }
         if isReceiving, reachability.current.clockDefect != nil { causes.append(.clock) }
         if let cause = soleCopies.obstacle { causes.append(cause) }
         if gaps.load(ordering: .relaxed) > 0 { causes.append(.unverified) }

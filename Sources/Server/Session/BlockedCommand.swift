@@ -2,6 +2,7 @@ internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
@@ -34,6 +35,7 @@ final class BlockedCommand {
         self.session = session
         self.sequence = sequence
         plan = progress.plan
+        if session.host.topology.featureLevel >= .popReceipts { plan.askForReceipts() }
         let loop = session.desk.index
         waiter = RequestNumber(loop: loop, session: session.index, sequence: sequence).rawValue
         keys = wait.keys.map { ObjectKey($0, in: session.options.database) }

@@ -128,7 +128,7 @@ final class OrderChecker: Checker {
             current.map {
                 StringView(bytes: $0.bytes, deadlineMs: deadline(change, $0.deadlineMs))
             }
-        case .delete: nil
+        case .delete, .vacate: nil
         // Not among the commands of such a key.
         case .increment, .incrementDecimal, .edit, .replace: current
         }

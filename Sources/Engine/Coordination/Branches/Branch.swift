@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -16,6 +17,8 @@ struct Branch: Sendable {
     /// The record, from then on.
     var record: [UInt8]?
     var isRecovering = false
+    /// Of all its writes.
+    var needs = WriteNeeds(.deletion, isPartial: true)
     /// The keyspace notifications of its writes, for its commit.
     var events: [KeyEvent] = []
 
@@ -24,6 +27,15 @@ struct Branch: Sendable {
 
     var key: ObjectKey { staged.entry.key }
     var hasWrites: Bool { staged.lastDot != nil }
+
+    /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.
+    var growth: Int {
+        func size(_ object: Object) -> Int {
+            object.isLive(nowMs: nowMs) ? key.bytes.count + object.payloadSize : 0
+        }
+        let change = size(staged.entry.object) - size(staged.base)
+        return needs.space == .growth ? change : min(change, needs.consumes ? -1 : 0)
+    }
 }
 
 /// When transactions that may write last released keys, for `OptimisticRead`. Keys share entries by

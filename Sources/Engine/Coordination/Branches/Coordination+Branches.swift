@@ -85,14 +85,16 @@ extension Coordination {
             reply = .integer(1)
         case .run(let operation, let command):
             var inner = request
-            inner.operation = operation
+            (inner.operation, inner.usesReserve) = (operation, step.usesReserve)
             reply = updateBranch(of: request.key, &store) { branch, store in
                 Self.run(inner, partOf: command, on: &branch, &context) {
                     store.stage($0, in: &$1.staged, nowMs: $1.nowMs, &$2)
                 }
             }
         case .prepare:
-            reply = updateBranch(of: request.key, &store) { branch, _ in Self.prepare(&branch) }
+            reply = updateBranch(of: request.key, &store) { branch, _ in
+                Self.refusal(toPrepare: branch, request, &context) ?? Self.prepare(&branch)
+            }
         }
         respond(to: request.origin, reply, &context)
         return true
@@ -119,8 +121,14 @@ extension Coordination {
     ) -> Reply {
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: branch.nowMs)
-        let evaluation = Evaluator.evaluate(
-            request, onLarge: &branch.staged.entry, as: nil, &context)
+        var (plain, needsReserve) = (request, false)
+        plain.usesReserve = false
+        var evaluation = Evaluator.evaluate(plain, onLarge: &branch.staged.entry, as: nil, &context)
+        if request.usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
+            needsReserve = true
+            evaluation = Evaluator.evaluate(
+                request, onLarge: &branch.staged.entry, as: nil, &context)
+        }
         context.now = now
         let result: Reply
         switch evaluation {
@@ -133,6 +141,7 @@ extension Coordination {
         case .write(let reply, .plain(let mutation)):
             let existed = branch.staged.entry.object.isLive(nowMs: branch.nowMs)
             stage(mutation, &branch, &context)
+            branch.needs.add(WriteNeeds(.plain(mutation), of: request.operation))
             if !context.feed.events.isEmpty, branch.events.count < Branch.eventsMax {
                 branch.events += KeyEvent.all(
                     of: request.operation, partOf: command, mutation, existed: existed,
@@ -141,7 +150,22 @@ extension Coordination {
             result = reply
         case .write: fatalError("the operation may not run in a transaction")
         }
-        return .array([result, .integer(branch.hasWrites ? 1 : 0)])
+        var parts = [result, .integer(branch.hasWrites ? 1 : 0)]
+        if request.usesReserve {
+            parts += [.integer(Int64(branch.growth)), .integer(needsReserve ? 1 : 0)]
+        }
+        return .array(parts)
+    }
+
+    /// After the decision it is too late to find that a key's write cannot reach its quorum.
+    private static func refusal(
+        toPrepare branch: Branch, _ request: Request, _ context: inout ShardContext
+    ) -> Reply? {
+        let (replicas, size) = (branch.locks.replicas, branch.staged.base.payloadSize)
+        guard branch.hasWrites, !context.routing.unreachedPlaces(of: replicas).isEmpty else {
+            return nil
+        }
+        return WriteOutlook(request, branch.needs, size: size, replicas, &context).unreachableError
     }
 
     static func prepare(_ branch: inout Branch) -> Reply {
@@ -168,7 +192,11 @@ extension Coordination {
             return respond(to: request.origin, TransactionStep.lost, &context)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
-        guard !rejectWrite(request, replicas, unreached, &context) else { return }
+        let needs = branch?.needs ?? WriteNeeds(.growth, isPartial: ObjectPatch.isPatch(record))
+        let size = branch?.staged.base.payloadSize ?? store.withObject(handle) { $0.payloadSize }
+        guard !rejectWrite(request, needs, size: size, replicas, unreached, &context) else {
+            return
+        }
         store.snapshotBeforeChange(handle)
         guard store.merge(delta, into: handle, .fetched, &context) == nil else {
             return respond(to: request.origin, CoordinationError.notMerged, &context)
@@ -179,7 +207,8 @@ extension Coordination {
         context.batches.noteStore()
         if context.feed.isOn { noteChange(by: request, events: branch?.events ?? [], context.feed) }
         send(
-            record, .integer(branch == nil ? 0 : 1), for: command, isOverwrite: false, handle,
+            record, .integer(branch == nil ? 0 : 1), for: command, isOverwrite: false, needs,
+            size: size, handle,
             replicas, unreached, &store, &context)
         if branch != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
     }

@@ -37,7 +37,9 @@ extension Coordination {
             write(mutation, reply, for: command, handle, replicas, &store, &context)
         case .reply(var reply, let isFound):
             let origin = command.request.origin
-            if context.isSpaceLow, reply == CoordinationError.diskFull, case .peer = origin {
+            if context.isSpaceLow, reply == CoordinationError.diskFull, case .peer = origin,
+                context.isSpaceExhausted || context.countPeersWithSpace(in: replicas) > 0
+            {
                 // Another replica may have space.
                 return refuse(command.request, reply, .diskFull, &context)
             }

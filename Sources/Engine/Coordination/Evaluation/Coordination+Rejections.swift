@@ -27,7 +27,8 @@ extension Coordination {
     /// Rejects a write whose forwarder has stopped waiting, or which cannot reach its quorum.
     @inline(__always)
     mutating func rejectWrite(
-        _ request: Request, _ replicas: ReplicaSet, _ unreached: PlaceSet,
+        _ request: Request, _ needs: WriteNeeds, size: Int, _ replicas: ReplicaSet,
+        _ unreached: PlaceSet,
         _ context: inout ShardContext
     ) -> Bool {
         var isTooOld = context.now.monotonicNs >= request.beginByNs
@@ -41,14 +42,10 @@ extension Coordination {
             respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
             return true
         }
-        guard !unreached.isEmpty else { return false }
-        let fallbacks = replicas.fallbacks.count {
-            $0 == context.routing.node || context.routing.canReach($0)
-        }
-        guard let shortfall = request.writeShortfall(replicas, unreached, fallbacks: fallbacks)
+        guard !unreached.isEmpty,
+            let reply = WriteOutlook(request, needs, size: size, replicas, &context)
+                .unreachableError
         else { return false }
-        let reply = CoordinationError.unreachable(
-            shortfall.stored, of: shortfall.required, arePrimaries: shortfall.kind == .primaries)
         rejectForQuorum(request.origin, reply, &context)
         return true
     }
@@ -84,7 +81,7 @@ extension Mutation {
     fileprivate var needsCurrentValue: Bool {
         switch self {
         case .assign, .increment, .incrementDecimal: false
-        case .setDeadline, .delete, .replace: true
+        case .setDeadline, .delete, .vacate, .replace: true
         case .edit(let edits): edits.isRemoval
         }
     }

@@ -25,7 +25,12 @@ enum Evaluator {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Evaluation {
         if case .dynamoImport(let record) = request.operation.engineOperation {
-            return evaluate(importing: record, handle: handle, as: shown, &store, &context)
+            let evaluation = evaluate(
+                importing: record, handle: handle, as: shown, &store, &context)
+            guard case .write = evaluation,
+                !WriteOutlook.hasSpace(for: request, WriteNeeds(.growth), size: 0, &context)
+            else { return evaluation }
+            return .reply(CoordinationError.diskFull)
         }
         return store.withEntry(handle) { entry in
             guard entry.spill == nil else {
@@ -88,7 +93,12 @@ enum Evaluator {
             }
             evaluation = .write(outcome.reply, .plain(mutation))
         }
-        if context.isSpaceLow, case .write(_, let mutation) = evaluation, mutation.addsData {
+        if context.isSpaceLow || !context.fullPeers.isEmpty,
+            case .write(_, let mutation) = evaluation,
+            !WriteOutlook.hasSpace(
+                for: request, WriteNeeds(mutation, of: request.operation),
+                size: cached.object.payloadSize, &context)
+        {
             return .reply(CoordinationError.diskFull)
         }
         return evaluation

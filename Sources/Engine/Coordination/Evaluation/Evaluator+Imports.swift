@@ -48,7 +48,6 @@ extension Evaluator {
             if let result = present.replaced(by: incoming, nowMs: nowMs),
                 result.context.actorCount < actorsMax
             {
-                guard !context.isSpaceLow else { return .reply(CoordinationError.diskFull) }
                 return .write(Self.kept, .imported(result))
             }
         }

@@ -76,7 +76,10 @@ extension Coordination {
             let node = replicas.nodes[order[index]]
             guard node != slow, !forwarding.hasRefused(queues[id].forward, node) else { continue }
             // Only as a last resort: it still takes transactions that add no data.
-            if isBegin, forwarding.branchHosts.isFull(node, nowNs: context.now.monotonicNs) {
+            if isBegin,
+                forwarding.branchHosts.isFull(node, nowNs: context.now.monotonicNs)
+                    || context.fullPeers.low.contains(node)
+            {
                 full = full ?? node
                 continue
             }

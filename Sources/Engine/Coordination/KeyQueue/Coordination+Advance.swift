@@ -178,8 +178,9 @@ extension Coordination {
         guard replicas.isServedHere else {
             return attemptElsewhere(command, replicas, turn, &store, &context)
         }
-        if context.isSpaceExhausted, readsElsewhere(command.request, replicas, &store, context) {
-            return .forward
+        if context.isSpaceExhausted, readsElsewhere(command.request, replicas, context) {
+            let connection = ConnectionKey(command.request.origin, command.request.key)
+            return ownWrites.contains(connection) ? .wait(.ownWrite) : .forward
         }
         guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
         if startupLinks.isWaiting,
@@ -206,17 +207,12 @@ extension Coordination {
     }
 
     /// Whether a node without space forwards its client's read: it could not store a newer copy.
-    /// The read must not overtake a write of the key that waits here.
     @inline(never)
     private func readsElsewhere(
-        _ request: Request, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
-        _ context: borrowing ShardContext
+        _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
-        guard request.mayBeForwarded, request.operation.kind == .read, !request.isTransactionStep,
-            !request.operation.isTransaction, context.routing.canReachPrimary(of: replicas)
-        else { return false }
-        guard let handle = store.peek(request.key) else { return true }
-        return writes.rounds.look(lastWrites.write(of: handle, &store)) { $0?.isAnswered ?? true }
+        request.mayBeForwarded && request.operation.kind == .read && !request.isTransactionStep
+            && !request.operation.isTransaction && context.routing.canReachPrimary(of: replicas)
     }
 
     /// Continues once the object is in memory.
@@ -226,6 +222,11 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Step {
         guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
+        if !failedWrites.isEmpty,
+            let step = probeQuorum(before: command, handle, replicas, &store, &context)
+        {
+            return step
+        }
         if command.request.isTransactionStep {
             return attemptStep(command, on: handle, replicas, &store, &context)
         }

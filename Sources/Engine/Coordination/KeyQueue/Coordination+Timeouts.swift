@@ -99,6 +99,8 @@ extension Coordination {
             }
         case .line(.transaction): rejectUnasked(command, mayHaveRun: true, &context)
         case .forwardedBatch, .line(.ownWrite): rejectUnasked(command, mayHaveRun: false, &context)
+        case .line(.retry) where awaitsProbe(request, &context):
+            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.log), .line(.retry):
             rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
         case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)

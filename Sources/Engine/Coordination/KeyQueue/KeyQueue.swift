@@ -75,13 +75,14 @@ enum Line: Hashable, Sendable {
     case transaction(slot: UInt16)
     /// A later pass of the event loop, or the disk's write backlog: see `HeavyWork`.
     case nextPass, disk
-    /// The connection's last write, which this node made before it ceased to be a primary.
+    /// The connection's last write, which this node made before it ceased to be a primary or ran
+    /// out of disk space.
     case ownWrite
     /// The end of the topology change that has interrupted the lane.
     case restart
     /// The election, a lock or room in the log of the partition that begins with this slot.
     case log(slot: UInt16)
-    /// A leader, or the end of a change of the key's mode. It is polled.
+    /// A leader, a probe, or the end of a change of the key's mode. It is polled.
     case retry
 }
 

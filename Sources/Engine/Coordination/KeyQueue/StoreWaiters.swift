@@ -17,6 +17,7 @@ struct StoreWaiters: Sendable {
         let wantsDurability: Bool
         /// Whether `node` wants to know what the write does not supersede.
         let wantsReport: Bool
+        var usesReserve = false
         /// How often it has waited for missing cells.
         var fetches: UInt8 = 0
     }

@@ -39,6 +39,7 @@ extension Coordination {
     static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
         guard case .command = request.operation else { return }
         if let step = request.operation.transactionStep {
+            request.usesReserve = step.usesReserve
             request.locking = if case .begin = step.kind { .claims } else { .exempt }
             return
         }

@@ -138,6 +138,10 @@ extension Coordination {
         if held.round > 0, case .peer(let link, let id) = held.origin {
             return context.refuse(id, .notReplica, link)
         }
+        if held.round == 0 {
+            failedWrites.noteFailure(
+                of: FailedWrites.subject(held.position, nil), nowNs: context.now.monotonicNs)
+        }
         rejectForQuorum(
             held.origin, CoordinationError.uncommitted(isWrite: held.round == 0), &context)
     }

@@ -204,10 +204,15 @@ extension Coordination {
             respond(to: request.origin, CoordinationError.counterForged, &context)
             return .done
         }
+        if !failedWrites.isEmpty,
+            let step = probeQuorum(before: command, handle, nil, &store, &context)
+        {
+            return step
+        }
         // Another leader's clock may be slower.
         var hasExpired = staged.base.hasLapsed(nowMs: context.now.wallMs)
         if injected(.expiresWithoutLogging) { hasExpired = false }
-        if hasExpired {
+        if hasExpired, !staged.base.isVacated {
             stage(.plain(.delete), in: &staged, nowMs: context.now.wallMs, &context)
             last = log(staged, partition, &store, &context)
             staged = store.copyForLog(handle, as: staged.entry.object)
@@ -232,6 +237,11 @@ extension Coordination {
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             hold(reply, to: command, until: last, isWrite: false, partition, &context)
         case .write(var reply, var mutation):
+            if WriteNeeds(mutation, of: request.operation).consumes,
+                rejectAfterFailure(command, nil, &context)
+            {
+                return
+            }
             // A forged context must not supersede later writes.
             if case .dynamo(let value, var seen) = mutation,
                 seen.context.highestCounter(of: .log) > staged.base.context.counter(of: .log)

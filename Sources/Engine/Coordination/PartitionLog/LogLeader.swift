@@ -138,6 +138,13 @@ struct LogLeader: Sendable {
         (append.base, append.commit) = (replica.base, replica.applied)
         (append.settledEpoch, append.wantsSync) = (replica.settledEpoch, !isRead)
         (append.wantsDigest, append.isSpaceLow) = (!isComplete, context.isSpaceLow)
+        // If a majority needs followers below their disk floor, only draining writes are admitted.
+        if !context.fullPeers.isEmpty, !append.isSpaceLow {
+            append.isSpaceLow = !needed.isMet {
+                $0 == ballot.node
+                    || context.routing.canReach($0) && !context.fullPeers.low.contains($0)
+            }
+        }
         var isSent = wantedRound > round && needed.isMet { $0 == ballot.node }
         for place in members.indices where members[place].node != ballot.node {
             let member = members[place]

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRESP
@@ -182,12 +183,18 @@ extension Coordination {
     ) {
         let round = readRound(id)
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
+        // The key would otherwise stay unreadable until space returns.
+        let usesReserve =
+            !context.fullPeers.isEmpty && context.routing.featureLevel >= .diskReserve
+            && 1 + context.countPeersWithSpace(in: round.replicas)
+                < max(round.consistency.r, round.consistency.pr)
         for place in 0..<round.replicas.primaries where behind.contains(place) {
             let theirs =
                 round.differing.last { $0.place == place }?.fingerprint ?? round.fingerprint
             let message = PeerMessage.write(
                 id: id, key: PeerKey(round.key), wantsDurability: false,
-                record: store.record(of: merged.object, in: round.handle, for: theirs, context))
+                record: store.record(of: merged.object, in: round.handle, for: theirs, context),
+                usesReserve: usesReserve)
             context.send(
                 message, to: round.replicas.nodes[place], about: round.replicas, after: hold)
         }

@@ -22,7 +22,8 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if case .write(
-            let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered) =
+            let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered,
+            let usesReserve) =
             message
         {
             // What lies beside the write here may have been purged long ago.
@@ -34,7 +35,7 @@ extension Coordination {
                 StoreWaiters.PeerWrite(
                     link: link, id: id, record: record, node: node,
                     wantsDurability: wantsDurability,
-                    wantsReport: reports))
+                    wantsReport: reports, usesReserve: usesReserve))
             serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
         } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
             guard timeoutMs > 0 else { return context.dropLate(id, link) }

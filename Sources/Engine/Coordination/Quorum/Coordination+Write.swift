@@ -20,7 +20,12 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         let unreached = context.routing.unreachedPlaces(of: replicas)
-        guard !rejectWrite(command.request, replicas, unreached, &context) else { return }
+        let needs = WriteNeeds(mutation, of: command.request.operation)
+        let size = needs.isPartial ? store.withObject(handle) { $0.payloadSize } : 0
+        guard !rejectWrite(command.request, needs, size: size, replicas, unreached, &context) else {
+            return
+        }
+        if needs.consumes, rejectAfterFailure(command, replicas, &context) { return }
         context.counters.writes += 1
         if store.isFallbackCopy(handle) { context.counters.fallbackWrites += 1 }
         let (record, dot) =
@@ -36,19 +41,24 @@ extension Coordination {
                 })
         }
         send(
-            record, reply, for: command, isOverwrite: mutation.isOverwrite, handle, replicas,
+            record, reply, for: command, isOverwrite: mutation.isOverwrite, needs, size: size,
+            handle, replicas,
             unreached, &store, &context)
     }
 
     /// Replicates a record that has just been stored, and replies when enough replicas have it.
+    ///
+    /// - Parameter size: the key's payload size before the write.
     @inline(__always)
     mutating func send(
         _ record: [UInt8], _ reply: Reply, for command: PendingCommand, isOverwrite: Bool,
+        _ needs: WriteNeeds, size: Int,
         _ handle: CacheHandle, _ replicas: ReplicaSet, _ unreached: PlaceSet,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
-        if replicas.holders == 1, replicas.isHeldHere {
+        // Only a round notices that a write has timed out, which `FailedWrites` must know.
+        if replicas.holders == 1, replicas.isHeldHere, !needs.consumes {
             let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
             if isDurable { context.syncSoon() }
             var hold = Hold(batch: context.batches.open, isDurable: isDurable)
@@ -64,7 +74,7 @@ extension Coordination {
         if injected(.writesToFormerOnly), let absent = succession?.absent {
             succession?.absentFromOther = absent
         }
-        let round = WriteRound(
+        var round = WriteRound(
             quorum: WriteQuorum(
                 primaries: replicas.holders,
                 requirement: command.request.writeRequirement(among: replicas.primaries), succession
@@ -78,6 +88,11 @@ extension Coordination {
             replay: WriteRound.Replay(command, beside: writes.bytes),
             whole: ObjectPatch.isPatch(record) ? ObjectSnapshot(store.copy(of: handle)) : nil
         )
+        round.isPartial = needs.isPartial || needs.consumes
+        round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context.settings)
+        round.usesReserve =
+            !context.fullPeers.isEmpty
+            && WriteOutlook(command.request, needs, size: size, replicas, &context).usesReserve
         replicate(consume round, of: handle, unreached, &store, &context)
     }
 
@@ -91,6 +106,7 @@ extension Coordination {
         let (wantsDurability, pins) = (round.quorum.wantsDurability, round.recipients.handle != nil)
         let isDurable = context.settings.acknowledgesDurable || wantsDurability
         if isDurable { context.syncSoon() }
+        let usesReserve = round.usesReserve
         let id = writes.insert(consume round)
         if let handle { lastWrites.note(id, of: handle, isAwaited: pins, &store) }
         writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
@@ -107,7 +123,8 @@ extension Coordination {
             // A joining replica has nothing to report that the primaries lack.
             let message = PeerMessage.write(
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
-                patienceMs: timeoutMs, wantsUncovered: wantsReports && place < replicas.primaries)
+                patienceMs: timeoutMs, wantsUncovered: wantsReports && place < replicas.primaries,
+                usesReserve: usesReserve)
             context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
         }
         if injected(.countsOwnEarly), replicas.isHeldHere {
@@ -189,7 +206,9 @@ extension Coordination {
             for read in recipients.reads {
                 respond(to: read.command.request.origin, read.reply, &context)
             }
-        case .reject(let shortfall): reject(recipients, shortfall, &context)
+        case .reject(let shortfall):
+            noteFailedWrite(id, context.now)
+            reject(recipients, shortfall, &context)
         }
         if let handle = recipients.handle { endOverwrite(id, handle, &store, &context) }
         if isSettled {

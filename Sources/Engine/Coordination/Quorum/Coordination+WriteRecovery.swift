@@ -38,7 +38,7 @@ extension Coordination {
         // A coordinating fallback comes first, so that it always stores its own write.
         let fallback = unused.contains(own) ? own : unused.first { context.routing.canReach($0) }
         if let fallback, !round.quorum.isDecided, newPlace < PlaceSet.placesMax,
-            let record = round.recordForFallback(at: place, sizeMax: context.settings.valueSizeMax)
+            let record = round.recordForFallback(at: place)
         {
             context.counters.sloppyWrites += 1
             var replaced = round.replicas.holderPlace(of: target) ?? place
@@ -163,10 +163,10 @@ extension WriteRound {
 
     /// What a fallback keeps for a failed place. It cannot complete a patch, so it gets a large
     /// collection whole, and only if the quorum depends on that.
-    fileprivate func recordForFallback(at place: Int, sizeMax: Int) -> [UInt8]? {
+    fileprivate func recordForFallback(at place: Int) -> [UInt8]? {
         guard let whole else { return record }
         var without = quorum
-        guard case .reject = without.apply(.failed(place)), whole.object.payloadSize <= sizeMax
+        guard case .reject = without.apply(.failed(place)), fitsHint
         else { return nil }
         return whole.object.encoded()
     }

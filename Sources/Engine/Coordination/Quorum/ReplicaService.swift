@@ -38,7 +38,8 @@ enum ReplicaService {
         let wasKnown = overwrite.map { overwrite in
             store.withObject(handle) { $0.context.contains(overwrite.dot) }
         }
-        if let refusal = store.merge(delta, into: handle, .pushed, &context) {
+        let source: Delta.Source = write.usesReserve ? .needed : .pushed
+        if let refusal = store.merge(delta, into: handle, source, &context) {
             return context.refuse(id, PeerMessage.Refusal(refusal), link)
         }
         // The sender wants no response.

@@ -42,6 +42,7 @@ struct WriteRound: InFlight {
         init?(_ command: PendingCommand, beside writeBytes: Int) {
             if writeBytes + command.request.operation.payloadSize > Self.bytesMax { return nil }
             if case .transaction = command.request.origin { return nil }
+            if case .probe = command.request.origin { return nil }
             (operation, consistency) = (command.request.operation, command.request.consistency)
             (beginByNs, sequence) = (command.request.beginByNs, command.sequence)
         }
@@ -60,6 +61,10 @@ struct WriteRound: InFlight {
     let replay: Replay?
     /// The object that was written, if `record` is a patch.
     var whole: ObjectSnapshot?
+    /// See `WriteNeeds` and `WriteOutlook`.
+    var isPartial = false
+    var fitsHint = true
+    var usesReserve = false
     /// Other primaries that have acknowledged it with nothing to report.
     var plainAcknowledgements = 0
     var reports: [Report] = []

@@ -1,0 +1,105 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// Whether a write can reach its quorum, as far as its coordinator knows before storing it.
+///
+/// A stored write spreads by repair even if its client got an error, so one that must fail is
+/// refused first.
+struct WriteOutlook {
+    private let request: Request
+    private let needs: WriteNeeds
+    private let replicas: ReplicaSet
+    private let unreached: PlaceSet
+    /// The reachable fallback nodes; none if the value is too large for a hint.
+    private var fallbacks: [NodeNumber] = []
+    private let full: FullPeers
+    private let hasReserve: Bool
+
+    /// - Parameter size: the key's payload size before the write.
+    init(
+        _ request: Request, _ needs: WriteNeeds, size: Int, _ replicas: ReplicaSet,
+        _ context: inout ShardContext
+    ) {
+        (self.request, self.needs, self.replicas) = (request, needs, replicas)
+        unreached = context.routing.unreachedPlaces(of: replicas)
+        full = context.fullPeers
+        hasReserve = context.routing.featureLevel >= .diskReserve
+        guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context.settings) else {
+            return
+        }
+        fallbacks = replicas.fallbacks.filter {
+            $0 == context.routing.node || context.routing.canReach($0)
+        }
+    }
+
+    @inline(__always)
+    static func fitsHint(_ needs: WriteNeeds, size: Int, _ settings: borrowing ShardSettings)
+        -> Bool
+    {
+        size <= settings.valueSizeMax || !needs.isPartial
+    }
+
+    /// Whether this node, and enough others for the quorum, have disk space for the write.
+    @inline(never)
+    static func hasSpace(
+        for request: Request, _ needs: WriteNeeds, size: Int, _ context: inout ShardContext
+    ) -> Bool {
+        var (request, needs) = (request, needs)
+        // `XGROUP CREATE` with `MKSTREAM`.
+        if needs.space == .bookkeeping, size == 0, !request.operation.mayUseReserve {
+            needs.space = .growth
+        }
+        if request.usesReserve { needs.space = min(needs.space, .bookkeeping) }
+        let ownMax: WriteNeeds.Space =
+            context.routing.featureLevel >= .diskReserve ? .bookkeeping : .expiry
+        if context.isSpaceExhausted || context.isSpaceLow && needs.space > ownMax { return false }
+        var replicas = context.routing.replicas(of: request.key)
+        if context.routing.access(to: request.key).isLogged {
+            replicas = context.routing.logReplicas(of: context.routing.partition(of: request.key))
+            var majority = Quorums()
+            (majority.w, majority.pw, majority.dw) = (.quorum, .quorum, .quorum)
+            request.consistency = request.consistency.replaced(by: majority)
+            // Followers of any release take these from a leader that asks them to.
+            if needs.space == .expiry { needs.space = .removal }
+        }
+        let outlook = WriteOutlook(request, needs, size: size, replicas, &context)
+        return outlook.havePeersSpace || outlook.unreachableError != nil
+    }
+
+    /// Nil if enough nodes can be reached.
+    var unreachableError: Reply? {
+        request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
+            CoordinationError.unreachable(
+                $0.stored, of: $0.required, arePrimaries: $0.kind == .primaries)
+        }
+    }
+
+    /// Whether replicas below their disk floor are asked to take the write. New data goes to
+    /// fallback nodes first.
+    var usesReserve: Bool {
+        hasReserve
+            && !isAttainable(without: full.low, fallbacks: needs.space == .growth ? hintKeepers : 0)
+    }
+
+    private var havePeersSpace: Bool {
+        let isTakenBelowFloor = needs.space <= (hasReserve ? .bookkeeping : .removal)
+        return isAttainable(
+            without: isTakenBelowFloor ? full.exhausted : full.low, fallbacks: hintKeepers)
+    }
+
+    private var hintKeepers: Int {
+        let refusing = needs.space == .deletion ? full.exhausted : full.low
+        return fallbacks.count { !refusing.contains($0) }
+    }
+
+    private func isAttainable(without nodes: [NodeNumber], fallbacks: Int) -> Bool {
+        var absent = unreached
+        for place in nodes.compactMap(replicas.holderPlace(of:)) { absent.insert(place) }
+        return request.writeShortfall(replicas, absent, fallbacks: fallbacks) == nil
+    }
+}
