@@ -376,6 +376,41 @@ import Testing
         #expect(reads.allSatisfy { cluster.clients[$0].reply == .bulk(Array("v".utf8)) })
     }
 
+    /// The restored replica sees the same in both cases, so neither keeping nor dropping is safe.
+    @Test(arguments: [false, true])
+    func `a restored replica beside a corrupt one waits to be rebuilt`(wasPurged: Bool) throws {
+        let cluster = try makeCluster(nodes: 3) { $0.n = 2 }
+        let key = ObjectKey(Array("{t}k".utf8))
+        let (corrupt, restored) = (cluster.replicas(of: key)[0], cluster.replicas(of: key)[1])
+        for name in ["{t}k", "{t}dead", "{t}live"] { cluster.submit("SET \(name) v", at: 1) }
+        cluster.wait(ms: 50)
+        let backup = backUp(restored, cluster)
+        cluster.submit(wasPurged ? "DEL {t}k" : "DEL {t}dead", at: 1)
+        try wait(cluster) { cluster[corrupt].disk.keys.count == 2 }
+        for node in [corrupt, restored] { cluster.stop(node) }
+        cluster.putBack(restored, to: backup)
+        cluster[corrupt].disk.tamper(key) { $0 = Disk.lostInBlock }
+        cluster.start(corrupt)
+        let partition = cluster.partitioning.partition(of: key.position)
+        cluster.post(.corruptionFound([partition], keys: []), to: corrupt, shard: 0)
+        cluster.wait(ms: 1000)
+        cluster.start(restored)
+        cluster.wait(ms: 10_000)
+        #expect(cluster[restored].disk.gaps.count == 1)
+        #expect(cluster.held(key, by: restored)?.hasValue == true)
+        cluster.governance.propose(.replicate(n: 3), at: corrupt)
+        cluster.wait(ms: 3000)
+        cluster.stop(restored)
+        cluster.wipe(restored)
+        cluster.start(restored)
+        try wait(cluster) {
+            cluster[corrupt].disk.facts.topology.map { $0.n == 3 && !$0.isMoving } ?? false
+        }
+        let reads = ["GET {t}k", "GET {t}live"].map { cluster.submit($0, at: corrupt) }
+        cluster.wait(ms: 2000)
+        #expect(reads.map { cluster.clients[$0].reply } == [.null, .bulk(Array("v".utf8))])
+    }
+
     @Test func `a key that no other replica can read keeps its partition unverified`() throws {
         let (cluster, backup) = try purged()
         let key = ObjectKey(Array("k1".utf8))
