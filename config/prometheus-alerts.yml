@@ -162,6 +162,15 @@ groups:
         annotations:
           summary: "Tombstones on {{ $labels.instance }} have not been purged for over a day"
           description: Deleted keys still take space. `martletctl repair` shows what the purge waits for.
+      - alert: MartletPartitionLogStuck
+        expr: sum by (job, instance) (martlet_logs_stuck) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} partition logs on {{ $labels.instance }} make no progress"
+          description: >-
+            Commands on their linearizable keys may fail. `martletctl status` names the partitions.
+            Check that their replicas are up, have disk space and report no corruption.
       # Every step of a partition's move makes a new epoch.
       - alert: MartletRebalanceStalled
         expr: >-

@@ -8,13 +8,18 @@ public struct LogsReport: Sendable {
     public var entries: Int
     /// The most committed entries of one log that a follower of this node has yet to apply.
     public var lag: Int
+    /// The partitions whose logs hold entries and make no progress.
+    public var stuck: [Int]
 
-    public init(led: Int, entries: Int, lag: Int) {
-        (self.led, self.entries, self.lag) = (led, entries, lag)
+    public init(led: Int, entries: Int, lag: Int, stuck: [Int]) {
+        (self.led, self.entries, self.lag, self.stuck) = (led, entries, lag, stuck)
     }
 
-    ///     {"led", "entries", "lag"}
+    ///     {"led", "entries", "lag", "stuck": [partition]}
     public var json: JSON {
-        ["led": .integer(led), "entries": .integer(entries), "lag": .integer(lag)]
+        [
+            "led": .integer(led), "entries": .integer(entries), "lag": .integer(lag),
+            "stuck": .array(stuck.map { .integer($0) }),
+        ]
     }
 }

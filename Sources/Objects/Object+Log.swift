@@ -10,9 +10,17 @@ extension Object {
         return Dot(actor: .log, counter: counter)
     }
 
-    /// Whether it has expired, so that a replica with a slower clock may still show its value.
-    public func hasLapsed(nowMs: UInt64) -> Bool {
-        !isLive(nowMs: nowMs) && (deadlineMs != nil || isExpired(nowMs: nowMs))
+    /// The write that removes the key or the hash fields that have expired, which a replica with a
+    /// slower clock would still show. Nil if nothing has expired.
+    public func removalOfExpired(nowMs: UInt64) -> Mutation? {
+        guard isLive(nowMs: nowMs) else {
+            return deadlineMs != nil || isExpired(nowMs: nowMs) ? .delete : nil
+        }
+        guard let table = shownTable, table.type == .hash, table.totals.expiringCount > 0,
+            table.index.count(upTo: nowMs) > 0
+        else { return nil }
+        // Every edit of a hash removes its expired fields.
+        return .edit(.hash([]))
     }
 
     /// The counter of the write that set the string, or of a collection's last write; 0 if that

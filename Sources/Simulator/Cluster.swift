@@ -96,6 +96,8 @@ final class Cluster {
     var listeners: [UInt64: (Reply) -> Void] = [:]
     /// What admins were told, by their tokens.
     var descriptions: [UInt64: KeyDescription] = [:]
+    /// The feed of changes of all nodes, if a test has turned it on.
+    var changes: [KeyChange] = []
     /// Broken rules, in words.
     var violations: [String] = []
     /// What tombstones had seen that were purged, by key. Looked up and never iterated.

@@ -33,8 +33,7 @@ extension NodeLoop {
         case .heldBack: break
         case .waitNotice(let notice): cluster.observer?(.waitNotice(notice))
         case .recoverTransaction(let id): state.janitor.recoverForLocks(id)
-        // No simulated node turns the feed on.
-        case .keyChanged: break
+        case .keyChanged(let change, _): cluster.changes.append(change)
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -98,7 +97,10 @@ extension NodeLoop {
             read(Reading(keys: keys, token: token))
         case .scan(let start, let end, let limits, let token, _):
             let disk = cluster[index].disk
-            let found = disk.scan(token.family, from: start, to: end, limits)
+            var found = disk.scan(token.family, from: start, to: end, limits)
+            if limits.cells == .verified, disk.hasDamage(from: start, to: found.next ?? end) {
+                found.records.append(.skippedBlocks)
+            }
             let stops =
                 injected(.stopsAtDamage) && token.family == .objects
                 && disk.hasDamage(from: start, to: found.next ?? end)

@@ -92,6 +92,34 @@ import Testing
         #expect(read(cluster).count < 30)
     }
 
+    @Test(arguments: [Disk.lostInBlock, [1, 2, 3]])
+    func `an unreadable record is read after every restart, until it is gone`(damage: [UInt8])
+        throws
+    {
+        let cluster = try cluster()
+        let key = ObjectKey(Array("k7".utf8))
+        for command in ["SET k7 v", "SET {k7}x v", "DEL {k7}x"] { cluster.submit(command, at: 1) }
+        func restart() {
+            cluster.stop(1)
+            cluster.start(1)
+            cluster.wait(ms: 1000)
+        }
+        cluster.wait(ms: 10)
+        restart()
+        cluster[1].disk.tamper(key) { $0 = damage }
+        cluster.post(
+            .corruptionFound([cluster.partitioning.partition(of: key.position)], keys: []), to: 1,
+            shard: cluster.sharding(of: 1).shard(of: key.position))
+        cluster.wait(ms: 1000)
+        for _ in 0..<3 {
+            #expect(read(cluster).contains("k7"))
+            restart()
+        }
+        cluster[1].disk.tamper(key) { $0 = nil }
+        restart()
+        #expect(!read(cluster).contains("k7"))
+    }
+
     /// Nothing in memory tells the deadlines of what an earlier run has written.
     @Test func `so is one from before a restart`() throws {
         let cluster = try cluster()

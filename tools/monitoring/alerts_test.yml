@@ -107,6 +107,10 @@ tests:
         values: 300x20
       - series: 'martlet_tombstones_age_seconds{job="martlet-bad"}'
         values: 86400+60x20
+      - series: 'martlet_logs_stuck{job="martlet-good", shard="0"}'
+        values: 0x19 1
+      - series: 'martlet_logs_stuck{job="martlet-bad", shard="0"}'
+        values: 0x15 1x5
       - series: 'martlet_partitions_moving{job="martlet-good"}'
         values: 2x70
       - series: 'martlet_partitions_moving{job="martlet-bad"}'
@@ -186,6 +190,9 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletTombstonesOld", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletPartitionLogStuck", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletRebalanceStalled", alertstate="firing"})

@@ -143,6 +143,11 @@ function* replicas({ reporting, nodes, status }) {
   const dropped = where(statistics => statistics.hints.dirty_partitions > 0);
   const unrepaired = where(statistics => isRepairOverdue(statistics.repair));
   const unpurged = where(statistics => isPurgeOverdue(statistics.tombstones));
+  const stuck = where(statistics => statistics.logs?.stuck?.length > 0);
+  if (stuck.length > 0) {
+    yield warning("logs", "critical", `Partition logs are stuck ${on(stuck)}`,
+      "Commands on their linearizable keys may fail. ", code("martletctl status"), " names the partitions.");
+  }
   if (dropped.length > 0) {
     yield warning("hints", "warning", `Hints were dropped ${on(dropped)}`,
       "They exceeded ", code("hint-bytes-max"), " or ", code("hint-age-max"),

@@ -326,5 +326,12 @@ extension Coordination: InFlightRequests {
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         writes.rounds.least { $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max }
             <= min(startedNs, .max - 1) || isLogging(in: positions, startedNs: startedNs)
+            || sortedBranches.contains {
+                $0.startedNs <= startedNs && positions.contains($0.key.position)
+            }
+    }
+
+    func mayCommitWrite(to key: ObjectKey) -> Bool {
+        branches[key] != nil || keyLocks.claimsEndNs(on: key) != nil || logs.isInUse(key)
     }
 }

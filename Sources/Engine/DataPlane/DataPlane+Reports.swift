@@ -73,6 +73,9 @@ extension DataPlane {
         while let source = store.cellWaiters.wanted.take(&context) {
             maintenance.fetchCells(from: source, &store, &context)
         }
+        while let copy = store.expiries.found.take(&context) {
+            maintenance.confirmExpiry(of: copy, coordination, &store, &context)
+        }
         while let key = store.changedKeys.take(&context) {
             blocking.noteChange(of: key, &store, &context)
         }

@@ -74,7 +74,9 @@ extension DataPlane {
     }
 
     /// Takes time linear in the number of partitions.
-    public var logStatistics: LogStatistics { LogStatistics(coordination.logs) }
+    public var logStatistics: LogStatistics {
+        LogStatistics(coordination.logs, nowNs: context.now.monotonicNs)
+    }
 
     /// What this node knows of the log of the key's partition.
     package func logView(of key: ObjectKey) -> LogView {

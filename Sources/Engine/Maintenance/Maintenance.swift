@@ -20,6 +20,7 @@ struct Maintenance: Sendable {
     var verification = Verification()
     var corruptionRepair = CorruptionRepair()
     var cellFetches = CellFetches()
+    var expiryEvents = ExpiryEvents()
 
     /// When work that waits for the pacer may continue; .max if none does.
     @inline(__always) var wakeNs: UInt64 {
@@ -42,6 +43,7 @@ struct Maintenance: Sendable {
         verification.handle(event, &store, &context)
         corruptionRepair.handle(event, &store, &context)
         cellFetches.handle(event, &store, &context)
+        expiryEvents.handle(event, &store, &context)
     }
 
     /// Passes a response or a load to the job that chose its ID.
@@ -58,6 +60,7 @@ struct Maintenance: Sendable {
         case .watermark: verification.handle(event, &store, &context)
         case .rescue: corruptionRepair.handle(event, &store, &context)
         case .cells: cellFetches.handle(event, &store, &context)
+        case .expiry: expiryEvents.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.
             guard case .loaded = event else { return hintedHandoff.handle(event, &store, &context) }
@@ -172,6 +175,7 @@ struct Maintenance: Sendable {
         purgeCatchUp.tick((), &store, &context)
         verification.tick((), &store, &context)
         corruptionRepair.tick((), &store, &context)
+        expiryEvents.retry(inFlight, &store, &context)
     }
 
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
@@ -212,6 +216,11 @@ struct Maintenance: Sendable {
         _ key: ObjectKey, until deadlineNs: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) { corruptionRepair.begin(key, until: deadlineNs, &store, &context) }
+
+    mutating func confirmExpiry(
+        of copy: ExpiredCopy, _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) { expiryEvents.begin(copy, inFlight, &store, &context) }
 
     mutating func fetchCells(
         from source: CellSource, _ store: inout ReplicaStore, _ context: inout ShardContext

@@ -121,7 +121,7 @@ extension ReplicaStore {
             (entry.batch, entry.digest) = (written, digest)
             _ = entry.noteLifetime()
         }
-        if context.feed.isOn { watchExpiry(of: handle, from: .over, to: object.lifetime, &context) }
+        if context.feed.isOn { setExpiryTimer(of: handle, &context) }
         settleStamps(handle: handle, &context)
         pin(handle)
         return LoadResult(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)

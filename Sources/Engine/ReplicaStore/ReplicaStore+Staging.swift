@@ -13,6 +13,16 @@ struct StagedObject: Sendable {
     /// This node's last dot in it; nil without writes.
     fileprivate(set) var lastDot: Dot?
     fileprivate let isBaseSpilled: Bool
+    /// The time that its writes have seen.
+    fileprivate var writtenMs = UInt64.max
+
+    /// The base's expiry, if the writes came before it and have moved or removed it.
+    var avertedExpiry: KeyExpiry? {
+        guard case .until(let atMs) = base.lifetime, writtenMs < atMs,
+            entry.object.lifetime != .until(atMs)
+        else { return nil }
+        return KeyExpiry(key: entry.key, atMs: atMs)
+    }
 }
 
 /// Writes that are made now and stored later, or never.
@@ -39,7 +49,7 @@ extension ReplicaStore {
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
-        staged.lastDot = dot
+        (staged.lastDot, staged.writtenMs) = (dot, nowMs)
     }
 
     /// The record of the staged writes; a patch if the collection is large.
@@ -54,6 +64,12 @@ extension ReplicaStore {
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.
     mutating func endStaging(_ staged: StagedObject, mayBeMerged: Bool) {
         stagedKeys[staged.entry.key] = nil
+        if let expiry = staged.avertedExpiry, let dot = staged.lastDot,
+            let handle = peek(expiry.key),
+            withObject(handle, { $0.context.contains(dot) })
+        {
+            expiries.retract(expiry)
+        }
         if mayBeMerged, let dot = staged.lastDot { dots.noteInDoubt(ownEpochMs: dot.actor.epochMs) }
     }
 }
@@ -88,7 +104,7 @@ extension StagedObject {
         case .probe: entry.object.note(dot)
         case .imported: fatalError("a linearizable key imports no dots")
         }
-        lastDot = dot
+        (lastDot, writtenMs) = (dot, nowMs)
         return dot
     }
 }

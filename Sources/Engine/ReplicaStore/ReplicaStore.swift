@@ -24,6 +24,7 @@ struct ReplicaStore: Sendable {
     var changes = ChangeFilter()
     var staleEntries = StaleEntries()
     var expiryTimers = ExpiryTimers()
+    var expiries = RecentExpiries()
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
@@ -115,6 +116,7 @@ struct ReplicaStore: Sendable {
         _ mutation: ObjectMutation, to handle: CacheHandle, _ context: inout ShardContext
     ) -> (record: [UInt8], dot: Dot) {
         snapshotBeforeChange(handle)
+        if context.feed.isOn { noticeExpiry(of: handle, &context) }
         if !stagedKeys.isEmpty, isStaged(handle) { renewActor(handle: handle, &context) }
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
@@ -226,7 +228,7 @@ struct ReplicaStore: Sendable {
             if case .until(let deadlineMs) = before, deadlineMs <= context.now.wallMs {
                 context.counters.expirations += 1
             }
-            if context.feed.isOn { watchExpiry(of: handle, from: before, to: after, &context) }
+            if context.feed.isOn { setExpiryTimer(of: handle, &context) }
             vnodes.note(
                 cache[handle].key, context.routing.partitioning, from: before, to: after,
                 nowMs: context.now.wallMs, trees.whole)
@@ -359,12 +361,14 @@ struct ReplicaStore: Sendable {
             !cache[handle].isFallback && noticeAmnesia(incoming.context, handle: handle, &context)
         if !isFetched { snapshotBeforeChange(handle) }
         cache.look(handle) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
+        let expiring = context.feed.isOn ? expiringCopy(handle, &context) : nil
         guard Self.merge(incoming, into: &cache[handle].object, nowMs: context.expiredMs) else {
             return nil
         }
         if cache[handle].isWatched { noteWatchedMerge(handle, by: context.settings.node) }
 
-        if context.feed.isOn, !isFetched { watchExpiry(ofMerged: handle, &context) }
+        if let expiring { noticeExpiry(of: expiring, mergedInto: handle, &context) }
+        if context.feed.isOn, !isFetched { noticeExpiry(of: handle, &context) }
         if !isFetched { cache[handle].object.expire(nowMs: context.expiredMs) }
         if wasPruned { renewActor(handle: handle, &context) }
         prune(handle: handle, &context)
@@ -557,6 +561,7 @@ struct ReplicaStore: Sendable {
         // It has not expired, or its payload is gone already.
         guard cache[handle].object.wantsExpiry(nowMs: nowMs) else { return }
         guard !cache[handle].isFallback else { return cache[handle].object.expire(nowMs: nowMs) }
+        if context.feed.isOn { noticeExpiry(of: handle, &context) }
         cache[handle].object.expire(nowMs: nowMs)
         if injected(.expiryDropsEntries) {
             cache[handle].object.dropEntries(upTo: cache[handle].object.latestStamp)

@@ -21,6 +21,9 @@ enum BackgroundRequestKind: UInt32, Sendable {
     case stream = 0xFFFF_FFF8
     /// Fetching the cells of a large collection.
     case cells = 0xFFFF_FFF7
+    /// Confirming an expiry, by a check that has the expiry time for its digest. An earlier release
+    /// serves it as a client's read, and returns its copy.
+    case expiry = 0xFFFF_FFF6
 
     /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

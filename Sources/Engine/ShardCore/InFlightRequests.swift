@@ -1,4 +1,5 @@
 internal import MartletPlacement
+internal import MartletRecords
 
 /// What background work may know of the client requests in flight. Each call looks at all of them.
 protocol InFlightRequests {
@@ -8,6 +9,10 @@ protocol InFlightRequests {
     func logsSettledEpoch(_ routing: Routing) -> UInt64
     /// The replica sets of the reads and writes in flight.
     var replicaSets: [ReplicaSet] { get }
-    /// Whether a write near these positions that began by `startedNs` may still leave a hint.
+    /// Whether a write or transaction near these positions that began by `startedNs` may still
+    /// store something, or leave a hint.
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool
+    /// Whether a transaction holds the key, or a logged write of it is not applied yet. It looks at
+    /// that key only.
+    func mayCommitWrite(to key: ObjectKey) -> Bool
 }

@@ -13,12 +13,6 @@ extension ShardContext {
         }
     }
 
-    /// Does nothing unless this node is the key's home.
-    mutating func announceExpiry(of key: ObjectKey) {
-        guard home(of: key) == routing.node else { return }
-        emit(KeyChange(key: key, events: feed.wanted([.expired])), after: .none)
-    }
-
     /// Emits a change, unless nobody wants it.
     mutating func emit(_ change: KeyChange, after hold: Hold) {
         guard feed.tracks || !change.events.isEmpty, change.key.database != .system else { return }

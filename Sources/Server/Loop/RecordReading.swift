@@ -1,3 +1,4 @@
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletHashing
 internal import MartletObjects
@@ -99,6 +100,7 @@ enum RecordReading {
                         services.soleCopies.invalidate(
                             first...max(first, RecordKey.position(of: next ?? end)))
                     }, visit: visit)
+                if limits.cells == .verified { records.append(.skippedBlocks) }
             }
             if limits.cells == .verified { records = records.map { verified($0, services) } }
             switch ending {

@@ -43,6 +43,7 @@ extension InfoReport {
             ("logs_led", "\(total.logs.led)"),
             ("log_entries", "\(total.logs.entries)"),
             ("log_lag", "\(total.logs.lag)"),
+            ("logs_stuck", "\(total.logs.stuck.count)"),
             ("reads", "\(counters.reads)"),
             ("writes", "\(counters.writes)"),
             ("forwards", "\(counters.forwards)"),

@@ -33,5 +33,7 @@ extension NodeAdmin {
 }
 
 extension LogsReport {
-    init(_ logs: LogStatistics) { self.init(led: logs.led, entries: logs.entries, lag: logs.lag) }
+    init(_ logs: LogStatistics) {
+        self.init(led: logs.led, entries: logs.entries, lag: logs.lag, stuck: logs.stuck)
+    }
 }

@@ -386,6 +386,14 @@ struct NodeMetrics {
                 "The most committed entries of one log that a follower has not applied.",
                 perShard { Double($0.figures.logs.lag) }),
             Metric(
+                "martlet_logs_stuck", .gauge,
+                "Partition logs that hold entries and have made no progress for 10 s.",
+                perShard { Double($0.figures.logs.stuck.count) }),
+            Metric(
+                "martlet_log_writes_skipped_total", .counter,
+                "Logged writes skipped because no replica had the collection that they change.",
+                perShard { Double($0.figures.logs.skipped) }),
+            Metric(
                 "martlet_object_cache_bytes", .gauge, "Size of the cache of decoded objects.",
                 perShard { Double($0.figures.cacheBytes) }),
             Metric(

@@ -171,7 +171,7 @@ private enum RepairText {
                 case "unreachable": "the node is unreachable"
                 case "unanswered": "the node did not respond, or was busy"
                 case "differs": "its replica has not been verified since the deletes"
-                case "hints": "it holds hints that may predate the deletes"
+                case "hints": "it holds hints that may predate the deletes, or a long transaction"
                 case "missing": "it does not have the tombstones yet"
                 case "unverified": "its data has not been verified against the other replicas"
                 case "clock": "its clock is off, or its timestamps are ahead, as after FLUSHALL"

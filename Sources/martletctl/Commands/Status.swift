@@ -20,6 +20,7 @@ extension Subcommand {
 private enum StatusText {
     /// All members may get some when one is forgotten: 'martletctl transfers' has them all.
     private static let movesShownMax = 5
+    private static let stuckShownMax = 8
 
     static func describe(_ status: JSON) -> String {
         let node = status["node"] ?? .null
@@ -94,6 +95,16 @@ private enum StatusText {
         return "It leads \(Figures.plural(led, "partition log")); "
             + "follower lag \(logs["lag"]?.integer ?? 0), "
             + "entries not yet applied by a majority \(logs["entries"]?.integer ?? 0)\n"
+            + stuckLine(logs["stuck"]?.elements ?? [])
+    }
+
+    private static func stuckLine(_ partitions: [JSON]) -> String {
+        guard !partitions.isEmpty else { return "" }
+        let shown = partitions.prefix(stuckShownMax).map { "\($0.integer ?? 0)" }
+        let rest = partitions.count > shown.count ? ", …" : ""
+        return "\(Figures.plural(partitions.count, "partition log")) stuck "
+            + "(\(shown.joined(separator: ", "))\(rest)): linearizable keys there may fail. "
+            + "Check that the replicas are up and have disk space.\n"
     }
 
     private static func nodeLine(_ node: JSON) -> String {

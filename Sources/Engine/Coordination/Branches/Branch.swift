@@ -11,6 +11,7 @@ struct Branch: Sendable {
     var staged: StagedObject
     /// The time that its commands see: as in Redis, no key expires during a transaction.
     let nowMs: UInt64
+    let startedNs: UInt64
     var expiresNs: UInt64
     /// Whether the driver has its record, and may commit that through any node.
     var isPrepared = false

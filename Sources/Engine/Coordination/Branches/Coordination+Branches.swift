@@ -54,7 +54,7 @@ extension Coordination {
         context.counters.branches += 1
         branches[request.key] = Branch(
             id: claim.id, locks: result.heldLocks, staged: store.beginStaging(result.handle),
-            nowMs: context.now.wallMs,
+            nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
             expiresNs: context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000)
         let hold = Hold(
             batch: store.batch(of: result.handle), isDurable: context.settings.acknowledgesDurable)

@@ -44,9 +44,10 @@ extension Coordination {
         guard context.routing.replicas(of: write.key).isStoredHere else {
             return finish(write, isApplied: false, &context)
         }
+        var hasMergedSources = write.sources.isEmpty
         if let source = write.sources.last, let fetched = store.takeFetched(write.key, from: source)
         {
-            _ = store.merge(fetched, into: handle, .fetched, &context)
+            hasMergedSources = store.merge(fetched, into: handle, .fetched, &context) == nil
         }
         switch store.receive(write.record, from: write.ballot.node, for: handle) {
         case .delta(var delta):
@@ -59,13 +60,25 @@ extension Coordination {
                     Delta(head: delta.head, headRecord: nil), into: handle, .fetched, &context)
             }
             context.work.noteStored(bytes: write.record.count)
+            if refusal == nil { retractExpiry(avertedBy: write, &store, context) }
             finish(write, isApplied: refusal == nil, &context)
+        case .incomplete where !hasMergedSources: finish(write, isApplied: false, &context)
         case .incomplete: fetchCells(for: write, handle, &store, &context)
         case .corrupt:
             // Every replica refuses it, and none may wait for it forever.
             context.counters.corruptRecords += 1
             finish(write, isApplied: true, &context)
         }
+    }
+
+    private mutating func retractExpiry(
+        avertedBy write: LoggedWrite, _ store: inout ReplicaStore, _ context: borrowing ShardContext
+    ) {
+        let index = context.routing.partition(of: write.key).index
+        guard logs.all[index].replica.accepted == write.ballot,
+            let expiry = logs.all[index].state?.avertedExpiries.removeValue(forKey: write.index)
+        else { return }
+        store.expiries.retract(expiry)
     }
 
     /// What a patch builds on has left the log, so a majority stores it.
@@ -85,17 +98,32 @@ extension Coordination {
         let isLeader = write.ballot.node == context.routing.node
         let members =
             isLeader ? LogQuorum(of: partition, &context.routing).members : [write.ballot.node]
-        let untried = members.filter { $0 != context.routing.node && !write.sources.contains($0) }
+        let untried = members.filter {
+            $0 != context.routing.node && !write.sources.contains($0)
+                && !(isLeader && context.routing.isLost($0))
+        }
+        guard !untried.isEmpty else {
+            // A follower has merged the leader's copy, which is from after this entry.
+            return isLeader ? skip(write, &context) : finish(write, isApplied: true, &context)
+        }
         var next = write
         next.sources += untried.filter(context.routing.canReach).prefix(1)
         guard next.sources.count > write.sources.count, let node = next.sources.last,
             awaitCells(
                 for: .logged(next), bytes: write.record.count, of: handle, from: node, &store,
                 &context)
-        else {
-            // If no replica has it, it was lost with a majority.
-            return finish(write, isApplied: isLeader && untried.isEmpty, &context)
+        else { return finish(write, isApplied: false, &context) }
+    }
+
+    /// Passes over a patch whose base no replica has, since it would stop the log for good.
+    private mutating func skip(_ write: LoggedWrite, _ context: inout ShardContext) {
+        let partition = context.routing.partition(of: write.key)
+        logs.skippedCount += 1
+        // Neither it nor what was evaluated on top of it may be acknowledged.
+        if logs.all[partition.index].state?.pending[write.key] != nil {
+            stepDown(from: partition, forNs: 0, &context)
         }
+        finish(write, isApplied: true, &context)
     }
 
     /// The key's record is unreadable. Its repair may miss writes that are still in the log, since

@@ -210,10 +210,10 @@ extension Coordination {
             return step
         }
         // Another leader's clock may be slower.
-        var hasExpired = staged.base.hasLapsed(nowMs: context.now.wallMs)
-        if injected(.expiresWithoutLogging) { hasExpired = false }
-        if hasExpired, !staged.base.isVacated {
-            stage(.plain(.delete), in: &staged, nowMs: context.now.wallMs, &context)
+        var removal = staged.base.removalOfExpired(nowMs: context.now.wallMs)
+        if injected(.expiresWithoutLogging) { removal = nil }
+        if let removal, !staged.base.isVacated {
+            stage(.plain(removal), in: &staged, nowMs: context.now.wallMs, &context)
             last = log(staged, partition, &store, &context)
             staged = store.copyForLog(handle, as: staged.entry.object)
         }
@@ -284,15 +284,18 @@ extension Coordination {
 
     /// Appends the staged writes, and returns the entry's index.
     mutating func log(
-        _ staged: StagedObject, record: [UInt8]? = nil, _ partition: PartitionID,
-        _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ staged: StagedObject, record: [UInt8]? = nil, sinceNs: UInt64? = nil,
+        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> UInt64 {
         let (key, record) = (staged.entry.key, record ?? ReplicaStore.record(of: staged))
         context.counters.writes += 1
         context.counters.logWrites += 1
         context.work.noteStored(bytes: record.count)
-        let index = append(.write(PeerKey(key), record: record), to: partition, &context)
+        let index = append(
+            .write(PeerKey(key), record: record), to: partition, sinceNs: sinceNs, &context)
+        if context.feed.isOn, let expiry = staged.avertedExpiry {
+            logs.all[partition.index].state?.avertedExpiries[index] = expiry
+        }
         logs.all[partition.index].state?.pending[key] = (staged.entry.object, index)
         if injected(.appliesUncommitted), let handle = store.peek(key) {
             _ = store.merge(

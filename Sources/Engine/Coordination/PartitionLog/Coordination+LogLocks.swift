@@ -39,7 +39,8 @@ extension Coordination {
             id: claim.id,
             locks: HeldLocks(
                 round: 0, replicas: context.routing.logReplicas(of: partition), places: .init()),
-            staged: staged, nowMs: context.now.wallMs, expiresNs: expiresNs)
+            staged: staged, nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
+            expiresNs: expiresNs)
         logs.all[partition.index].state?.locks[key] = .init(
             key: key, id: claim.id, branch: branch, expiresNs: expiresNs)
         logs.lockCount += 1
@@ -111,9 +112,13 @@ extension Coordination {
     ) {
         let entry: UInt64
         if let branch = lock.branch {
-            entry = log(branch.staged, record: branch.record, partition, &store, &context)
+            entry = log(
+                branch.staged, record: branch.record, sinceNs: branch.startedNs, partition, &store,
+                &context)
         } else {
-            entry = append(.write(PeerKey(lock.key), record: record ?? []), to: partition, &context)
+            entry = append(
+                .write(PeerKey(lock.key), record: record ?? []), to: partition, sinceNs: 0, &context
+            )
             logs.all[partition.index].state?.pending[lock.key] = (nil, entry)
         }
         if context.feed.isOn {

@@ -13,12 +13,15 @@ extension Coordination {
     static let logBytesMax = 8 << 20
 
     /// The entry is sent with all others of this pass, once their batch is written.
+    ///
+    /// - Parameter sinceNs: when its write began, if that was earlier.
     @discardableResult
     mutating func append(
-        _ entry: LogEntry, to partition: PartitionID, _ context: inout ShardContext
+        _ entry: LogEntry, to partition: PartitionID, sinceNs: UInt64? = nil,
+        _ context: inout ShardContext
     ) -> UInt64 {
         let index = partition.index
-        logs.all[index].replica.append(entry, sinceNs: context.now.monotonicNs, &context)
+        logs.all[index].replica.append(entry, sinceNs: sinceNs ?? context.now.monotonicNs, &context)
         logs.bytes += entry.size
         context.batches.noteStore()
         logs.activate(partition)

@@ -47,6 +47,7 @@ extension Coordination {
                 ? tickLeader(partition, &store, &context)
                 : logs.all[index].candidate != nil
                     || tickFollower(partition, &campaigns, &store, &context)
+            logs.all[index].trackProgress(nowNs: context.now.monotonicNs)
             logs.bytes += logs.all[index].replica.bytes
             if isBusy { logs.active.append(partition) } else { logs.all[index].isActive = false }
         }
@@ -218,8 +219,11 @@ extension Coordination {
     /// Whether a log may yet apply a write from before `startedNs`, which a purge must wait for.
     func isLogging(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         logs.active.contains { partition in
-            logs.all[partition.index].replica.positions.overlaps(positions)
-                && logs.all[partition.index].replica.contains { $1 <= startedNs }
+            let log = logs.all[partition.index]
+            guard log.replica.positions.overlaps(positions) else { return false }
+            return log.replica.contains { $1 <= startedNs }
+                || log.state?.locks.values.contains { $0.branch?.startedNs ?? 0 <= startedNs }
+                    == true
         }
     }
 }

@@ -48,6 +48,8 @@ struct LeaderState: Sendable {
     /// The last write of each key that is not applied yet, and its result if that is known. Looked
     /// up and never iterated.
     var pending: [ObjectKey: (object: Object?, index: UInt64)] = [:]
+    /// The expiries that unapplied entries have averted, by index. Looked up and never iterated.
+    var avertedExpiries: [UInt64: KeyExpiry] = [:]
     var replies: [HeldReply] = []
     /// Looked up, or iterated in sorted order.
     var locks: [ObjectKey: Lock] = [:]

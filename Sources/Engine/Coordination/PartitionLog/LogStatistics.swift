@@ -12,12 +12,22 @@ public struct LogStatistics: Equatable, Sendable {
     public var lag = 0
     /// Keys that transactions have locked here.
     public var locks = 0
+    /// The partitions whose logs hold entries and have dropped none for `stuckNs`, ascending.
+    public var stuck: [Int] = []
+    /// Committed writes that were skipped, because no replica had the collection that they change.
+    public var skipped = 0
+
+    /// Longer than a failover and the recovery of a transaction.
+    private static let stuckNs: UInt64 = 10_000_000_000
 
     public init() {}
 
-    init(_ logs: PartitionLogs) {
-        locks = logs.lockCount
-        for log in logs.all {
+    init(_ logs: PartitionLogs, nowNs: UInt64) {
+        (locks, skipped) = (logs.lockCount, logs.skippedCount)
+        for (index, log) in logs.all.enumerated() {
+            if let waiting = log.waiting, nowNs >= waiting.sinceNs + Self.stuckNs {
+                stuck.append(index)
+            }
             entries += log.replica.count
             guard let leader = log.leader else { continue }
             led += 1
@@ -28,6 +38,7 @@ public struct LogStatistics: Equatable, Sendable {
     public mutating func add(_ other: LogStatistics) {
         (led, entries, locks) = (led + other.led, entries + other.entries, locks + other.locks)
         lag = max(lag, other.lag)
+        (stuck, skipped) = ((stuck + other.stuck).sorted(), skipped + other.skipped)
     }
 }
 

@@ -22,6 +22,16 @@ struct PartitionLog: Sendable {
     /// How far the leader had applied the log at its last `PartitionLogs.Mark`.
     var marked: UInt64 = 0
 
+    /// Since when it has held entries without dropping any, and its base meanwhile.
+    private(set) var waiting: (sinceNs: UInt64, base: UInt64)?
+
+    /// Call at each tick. An election resets the base to 0, and is no progress.
+    mutating func trackProgress(nowNs: UInt64) {
+        guard replica.contains(where: { _, _ in true }) else { return waiting = nil }
+        let hasAdvanced = replica.base > 0 && replica.base != waiting?.base
+        waiting = (hasAdvanced ? nowNs : waiting?.sinceNs ?? nowNs, replica.base)
+    }
+
     /// Does nothing unless this node leads.
     @inline(__always)
     mutating func update(_ body: (inout LogLeader, inout LogReplica) -> Void) {
@@ -70,6 +80,8 @@ struct PartitionLogs: Sendable {
     var lockCount = 0
     /// The size of the active logs at the last tick, plus what this node has appended since.
     var bytes = 0
+    /// Committed writes that could not be applied.
+    var skippedCount = 0
     var nextTickNs: UInt64 = 0
     /// The highest write counter that this shard has issued or seen.
     private(set) var counter: UInt64 = 0
@@ -84,9 +96,16 @@ struct PartitionLogs: Sendable {
 
     /// Whether a transaction has locked the key at this leader.
     func isLocked(_ key: ObjectKey) -> Bool {
-        guard lockCount > 0 else { return false }
-        return all[Int(key.position.slot) * all.count / Partitioning.countMax].state?.locks[key]
-            != nil
+        lockCount > 0 && all[index(of: key)].state?.locks[key] != nil
+    }
+
+    /// Whether it is locked, or this leader has a write of it that is not applied yet.
+    func isInUse(_ key: ObjectKey) -> Bool {
+        isLocked(key) || !all.isEmpty && all[index(of: key)].state?.pending[key] != nil
+    }
+
+    private func index(of key: ObjectKey) -> Int {
+        Int(key.position.slot) * all.count / Partitioning.countMax
     }
 
     /// The keys with writes in a log, which a majority's stores may not show yet.

@@ -89,7 +89,10 @@ enum ReplicaService {
         if injected(.checksBeforeSync) { isDurable = false }
         let hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
         var answer = PeerMessage.same(id: id)
-        if store.withObject(handle, { $0.fingerprint != fingerprint }) {
+        if store.withObject(handle, { $0.fingerprint != fingerprint }),
+            BackgroundRequestKind(of: id) != .expiry
+                || !store.confirmsExpiry(of: handle, atMs: fingerprint)
+        {
             answer = .differs(id: id, record: record(for: id, fingerprint, handle, &store, context))
         }
         context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
@@ -103,7 +106,7 @@ enum ReplicaService {
         let object = store.copy(of: handle)
         guard !object.isUnknown else { return [] }
         // Other background work has no usable copy to complete a patch with.
-        guard [nil, .inquiry].contains(BackgroundRequestKind(of: id)) else {
+        guard [nil, .inquiry, .expiry].contains(BackgroundRequestKind(of: id)) else {
             return object.encoded()
         }
         return store.record(of: object, in: handle, for: fingerprint, context)
@@ -132,7 +135,7 @@ enum ReplicaService {
     ) -> PeerMessage.Refusal? {
         let mayBeBehindPurge = context.confirmation.mayBeBehindPurge(replicas.partition)
         return switch BackgroundRequestKind(of: id) {
-        case nil: .unreadable
+        case nil, .expiry: .unreadable
         // An old directory may lack keys that were not purged, and hold keys that were.
         case .past: context.routing.unverified.hasOnlyMissedPurge(replicas.partition) ? nil : .late
         // A replica with a corrupt copy gets this one, or each would wait for the other. While this

@@ -54,8 +54,11 @@ struct CellFetches: MaintenanceJob {
     ) {
         // Late or duplicate.
         guard let fetch = fetches.accept(response.id, from: response.node)?.pending else { return }
-        guard case .record(let record) = FetchResponse(response.message) else {
-            return store.finishFetch(from: fetch.source, nil, &context)
+        let fetched = FetchResponse(response.message)
+        guard case .record(let record) = fetched else {
+            // That the replica lacks the key is a result: asking again would not change it.
+            let delta = fetched == .absent ? Delta(head: Object(), headRecord: nil) : nil
+            return store.finishFetch(from: fetch.source, delta, &context)
         }
         context.pacer.spend(record.count)
         let delta =

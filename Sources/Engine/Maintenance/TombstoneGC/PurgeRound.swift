@@ -142,7 +142,8 @@ struct PurgeRound: Sendable {
     }
 
     /// Whether this node keeps a hint of the partition, or a write that began before the round's
-    /// rest can still leave one.
+    /// rest can still be stored. A transaction that old may extend the TTL of a key that looks
+    /// expired.
     static func mayKeepHints(
         of partition: PartitionID, _ inFlight: some InFlightRequests, _ hints: HintStore,
         _ context: ShardContext

@@ -33,6 +33,8 @@ struct Recount: Sendable {
     /// Whether a store has subtracted a digest from what was counted so far. That is wrong if the
     /// store replaced a record that the disk had lost.
     private(set) var hasSubtracted = false
+    /// Whether a record or block could not be read, and is missing from the sums.
+    private(set) var hasMetCorruption = false
     private(set) var restUntilNs: UInt64 = 0
 
     init(_ partition: PartitionID, from: [UInt8], scale: Int, isFiner: Bool) {
@@ -104,6 +106,7 @@ struct Recount: Sendable {
         for record in records where stored[record.key] == nil {
             // Every record is a head, so one that does not decode is corrupt.
             guard let object = try? Object(head: record.value) else {
+                hasMetCorruption = true
                 findings.append(.corruptRecord(name: record.key))
                 continue
             }

@@ -65,8 +65,8 @@ struct Trees: Sendable {
     private var lastScrubs: [PartitionID: ClosedRange<UInt64>] = [:]
     /// Partitions that are being ingested off the loop, and cannot be counted. Never iterated.
     private var sealed: Set<PartitionID> = []
-    /// Partitions whose trees have lost records that a recount could not read, since this process
-    /// started. An empty leaf proves nothing there. Never iterated.
+    /// Partitions in which the last recount met unreadable data. An empty leaf proves nothing
+    /// there. Their trees are logged as unknown, so a restart counts them again. Never iterated.
     private(set) var lossy: Set<PartitionID> = []
 
     init(_ partitioning: Partitioning, loop: Int, loops: Int, share: KeyShare? = nil) {
@@ -353,7 +353,9 @@ struct Trees: Sendable {
     }
 
     private func append(_ partition: PartitionID, to value: inout [UInt8]) {
-        TreeLog.append(trees[partition.index], of: partitioning.name(of: partition), to: &value)
+        var tree = trees[partition.index]
+        if lossy.contains(partition) { tree.isKnown = false }
+        TreeLog.append(tree, of: partitioning.name(of: partition), to: &value)
     }
 
     // MARK: Counting
@@ -446,8 +448,13 @@ struct Trees: Sendable {
         var hasLost = !isEmpty && count(records, next, of: partition, &findings, &context)
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
+        let isLossy = recount?.hasMetCorruption == true
+        if share == nil, isLossy || isOver, isLossy != lossy.contains(partition) {
+            lossy.formSymmetricDifference([partition])
+            whole.append(partition)
+            context.batches.noteStore()
+        }
         if hasLost {
-            lossy.insert(partition)
             findings.append(.recordsLost(partition))
             if recount?.hasSubtracted == true {
                 invalidate(partitioning.positions(of: partition).lowerBound)

@@ -15,6 +15,9 @@ enum RecordKind {
 }
 
 extension Record {
+    /// Ends the result of a scan with verified cells that has skipped corrupt blocks.
+    package static var skippedBlocks: Record { Record(key: [], value: []) }
+
     /// Nil for a record that is not an object's head.
     var objectKey: ObjectKey? {
         switch RecordKind(of: key) {
