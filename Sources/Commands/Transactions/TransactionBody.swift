@@ -113,7 +113,9 @@ public struct CommandList: TransactionBody {
 
     /// Single-key commands that are started together.
     private static let batchMax = 256
-    private static let repliesBytesMax = 48 << 20
+    public static let repliesBytesMax = 48 << 20
+    public static let repliesTooLarge = Reply.error(
+        "ERR", .done, "done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
 
     private let items: [Item]
     private let watches: [(key: TransactionKey, version: Int64)]
@@ -179,9 +181,7 @@ public struct CommandList: TransactionBody {
     private mutating func keep(_ reply: Reply) {
         let size = reply.memorySize
         guard repliesBytes + size <= Self.repliesBytesMax else {
-            let text =
-                "done, but the replies of the transaction exceed \(Self.repliesBytesMax) bytes"
-            return replies.append(.error("ERR", .done, text))
+            return replies.append(Self.repliesTooLarge)
         }
         repliesBytes += size
         replies.append(reply)
