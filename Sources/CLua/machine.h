@@ -44,6 +44,8 @@ typedef struct martlet_lua_machine {
     bool has_lost_input;
     Buffer output;
     size_t output_offset;
+    /// About the memory that the caller needs for the result's values, besides their bytes.
+    size_t result_overhead;
     /// For functions that build a string without running Lua code meanwhile.
     Buffer scratch;
 

@@ -7,6 +7,14 @@
 /// `ReplyParser` accepts 64 levels, and a transaction or a forwarded reply adds a few.
 #define REPLY_DEPTH_MAX 60
 
+// What the caller needs for each value, and in addition for each string or table.
+#define VALUE_OVERHEAD 24
+#define ALLOCATION_OVERHEAD 48
+/// For each byte of a line: invalid UTF-8 triples, and an error's text is copied several times.
+#define LINE_OVERHEAD 11
+/// Three quarters of the default `client-memory`, or three times the reply limit if that is more.
+#define OVERHEAD_MAX (192 << 20)
+
 static void convert(lua_State *L, Machine *machine, int depth);
 
 void output_number(Machine *machine, martlet_lua_tag tag, int64_t value) {
@@ -30,7 +38,9 @@ martlet_lua_token martlet_lua_next_token(Machine *machine) {
 }
 
 static void check_size(Machine *machine, size_t added) {
-    if (machine->output.size + added > machine->job.reply_bytes_max) {
+    size_t size_max = machine->job.reply_bytes_max, overhead = machine->result_overhead;
+    if (machine->output.size + added > size_max ||
+        (overhead > OVERHEAD_MAX && overhead / 3 > size_max)) {
         fiber_stop(martlet_lua_step_reply_exceeded);
     }
 }
@@ -39,9 +49,11 @@ static void convert_string(lua_State *L, Machine *machine, martlet_lua_tag tag) 
     size_t size;
     const char *bytes = lua_tolstring(L, -1, &size);
     if (tag == martlet_lua_tag_error || tag == martlet_lua_tag_simple) size = strlen(bytes);
+    bool is_line = tag != martlet_lua_tag_bulk && tag != martlet_lua_tag_verbatim;
+    if (is_line) machine->result_overhead += LINE_OVERHEAD * size;
     check_size(machine, size);
     output_bytes(machine, tag, bytes, size);
-    if (tag == martlet_lua_tag_bulk || tag == martlet_lua_tag_verbatim) return;
+    if (!is_line) return;
     char *line = machine->output.bytes + machine->output.size - size;
     for (size_t index = 0; index < size; index++) {
         if (line[index] == '\r' || line[index] == '\n') line[index] = ' ';
@@ -105,6 +117,8 @@ static void convert_table(lua_State *L, Machine *machine, int depth) {
 static void convert(lua_State *L, Machine *machine, int depth) {
     int top = lua_gettop(L);
     int type = lua_type(L, top);
+    bool is_allocated = type == LUA_TSTRING || type == LUA_TTABLE;
+    machine->result_overhead += VALUE_OVERHEAD + (is_allocated ? ALLOCATION_OVERHEAD : 0);
     if (depth > REPLY_DEPTH_MAX || !lua_checkstack(L, LUA_MINSTACK)) {
         static const char text[] = "ERR reached lua stack limit";
         output_bytes(machine, martlet_lua_tag_error, text, sizeof text - 1);
@@ -129,6 +143,6 @@ static void convert(lua_State *L, Machine *machine, int depth) {
 
 void output_result(lua_State *L) {
     Machine *machine = machine_of(L);
-    machine->output.size = 0;
+    machine->output.size = machine->result_overhead = 0;
     convert(L, machine, 0);
 }

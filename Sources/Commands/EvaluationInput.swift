@@ -1,5 +1,6 @@
 internal import MartletEssentials
 public import MartletObjects
+internal import MartletRESP
 
 /// Everything that the evaluation of a command may look at: the key's state, the time and limits.
 public struct EvaluationInput: Sendable {
@@ -23,6 +24,7 @@ public struct EvaluationInput: Sendable {
     private var randomSeed: UInt64 = 0
     public var nowMs: UInt64
     let valueSizeMax: Int
+    public var replySizeMax = RequestLimits.replySizeMaxFloor
     private(set) var collectionSizeMax = Object.payloadSizeMax
 
     /// - Parameter string: nil if the key does not exist or has expired.
@@ -129,6 +131,15 @@ public struct EvaluationInput: Sendable {
             "ERR the reply would exceed \(sizeMax) bytes: read the collection in parts, with "
                 + "smaller ranges or HSCAN, SSCAN or ZSCAN")
     }
+
+    /// Rejects a reply with `bytes` of the value, which are measured only if they can be too many.
+    /// The mean size of the elements says little about those in a range.
+    func checkReply(bytes: @autoclosure () -> Int) throws(CommandFailure) {
+        guard size > replySizeMax, bytes() > replySizeMax else { return }
+        throw .replyTooLarge(sizeMax: replySizeMax)
+    }
+
+    func makeReplyBudget() -> ReplyBudget { ReplyBudget(sizeMax: replySizeMax) }
 
     /// Rejects a write that would take a collection beyond its bounds. Removals always pass.
     @inline(never)

@@ -78,6 +78,7 @@ public struct MultiKeyPlan: Sendable {
     /// The options of `DCALL`, which apply to every request.
     public internal(set) var consistency: ConsistencyOverride?
     private var command: any MultiKeyCommand
+    private var repeated: RepeatedReads?
     /// Whether the requests in flight may write, and whether an earlier one has written.
     private var isWriting = false
     private var hasWritten = false
@@ -151,7 +152,7 @@ public struct MultiKeyPlan: Sendable {
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     /// Must not be called once the plan has finished.
     public mutating func advance(replies: [Reply]) -> Step {
-        var replies = replies
+        var replies = repeated.take()?.expand(replies) ?? replies
         if let substitute = command.wrongTypeReply, replies.contains(where: \.isError) {
             replies = replies.map { $0 == .error(CommandFailure.wrongType.text) ? substitute : $0 }
         }
@@ -162,7 +163,10 @@ public struct MultiKeyPlan: Sendable {
         let step = command.advance(replies)
         guard case .requests(var requests) = step else { return step }
         isWriting = requests.contains { $0.operation.kind != .read }
-        guard let consistency else { return step }
+        // A transaction's requests are those of other plans, or separate commands.
+        if !isWriting, command.mayRunInTransaction { repeated = RepeatedReads(requests) }
+        if let repeated { requests = repeated.distinct }
+        guard let consistency else { return .requests(requests) }
         for index in requests.indices { requests[index].consistency = consistency }
         return .requests(requests)
     }

@@ -25,14 +25,10 @@ struct ValueReader: Sendable {
         return .each(Array(batch), Operation("martlet.read"))
     }
 
-    /// The values in the replies to `next`, in the order of the keys; nil for an absent key.
-    mutating func values(in replies: [Reply]) throws(CommandFailure) -> [Value?] {
-        var values: [Value?] = []
-        for reply in replies {
-            let snapshot = ValueTransfer.Snapshot(reply)
-            largest = max(largest ?? 1, snapshot?.bytes.count ?? 0)
-            values.append(try snapshot?.value())
-        }
-        return values
+    /// The value in a reply to `next`; nil for an absent key.
+    mutating func value(in reply: Reply) throws(CommandFailure) -> Value? {
+        let snapshot = ValueTransfer.Snapshot(reply)
+        largest = max(largest ?? 1, snapshot?.bytes.count ?? 0)
+        return try snapshot?.value()
     }
 }

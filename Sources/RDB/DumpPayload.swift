@@ -11,8 +11,23 @@ public enum DumpPayload {
         /// Also a duplicate element, a NaN score or an empty collection.
         case badFormat
         case tooLarge
+        /// Beyond the `CommandLimits`.
+        case elementTooLarge, expandsTooFar
         /// The text names the type, such as "array".
         case unsupported(String)
+    }
+
+    /// Keeps a small payload from carrying more than a command could without compression.
+    public struct CommandLimits: Sendable {
+        /// As for any argument.
+        public let elementSizeMax: Int
+        /// For the bytes of all elements: the default of `command-max`, or four of the largest values.
+        public let expandedSizeMax: Int
+
+        public init(valueSizeMax: Int) {
+            elementSizeMax = valueSizeMax + (64 << 10)
+            expandedSizeMax = max(64 << 20, 4 * valueSizeMax)
+        }
     }
 
     private static let footerSize = 10
@@ -53,18 +68,27 @@ public enum DumpPayload {
     /// A collection is not empty, and has no duplicate names and no NaN score. A sorted set is in
     /// ascending order. Hash fields may have expired already.
     ///
-    /// - Parameter sizeMax: for a string, or for all elements together plus 8 bytes each.
-    public static func decode(_ payload: [UInt8], sizeMax: Int) throws(Failure) -> Value {
+    /// - Parameters:
+    ///   - sizeMax: for the value's `storedSize`.
+    ///   - command: nil unless the payload is from a client.
+    public static func decode(_ payload: [UInt8], sizeMax: Int, command: CommandLimits? = nil)
+        throws(Failure) -> Value
+    {
         // As in Redis, bytes between the value and the footer are ignored.
         var (input, version) = try Self.contents(of: payload)
-        let contents = try? ValueDecoder.decode(
-            TypeCode(input.readByte(), in: version), from: &input, version: version,
-            sizeMax: sizeMax)
+        let contents: RDBContents
+        do {
+            contents = try ValueDecoder.decode(
+                TypeCode(input.readByte(), in: version), from: &input, version: version,
+                within: ValueBudget(sizeMax: sizeMax, command: command, payloadSize: payload.count))
+        } catch {
+            throw error as? Failure ?? .badFormat
+        }
         switch contents {
         case .value(let value): return value
         case .tooLarge: throw .tooLarge
         case .unsupported(let type): throw .unsupported(type)
-        case .empty, nil: throw .badFormat
+        case .empty: throw .badFormat
         }
     }
 }

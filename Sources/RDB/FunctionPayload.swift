@@ -16,7 +16,8 @@ public enum FunctionPayload {
     /// Returns the code of each library.
     ///
     /// - Parameter sizeMax: for all of them together.
-    public static func decode(_ payload: [UInt8], sizeMax: Int) throws(DumpPayload.Failure)
+    public static func decode(_ payload: [UInt8], sizeMax: Int, countMax: Int) throws(DumpPayload
+        .Failure)
         -> [[UInt8]]
     {
         var input = try DumpPayload.contents(of: payload).input
@@ -29,7 +30,7 @@ public enum FunctionPayload {
             } catch {
                 throw .badFormat
             }
-            guard let code else { throw .tooLarge }
+            guard let code, libraries.count < countMax else { throw .tooLarge }
             guard !code.isEmpty else { throw .badFormat }
             left -= code.count
             libraries.append(code)

@@ -1,5 +1,8 @@
 /// Decompression of LZF, which Redis uses for long strings.
 enum LZF {
+    /// Three bytes stand for at most 264.
+    private static let ratioMax = 88
+
     /// Nil unless the bytes decompress to exactly `size`. Nothing is allocated by that number
     /// alone.
     ///
@@ -7,7 +10,10 @@ enum LZF {
     ///     nnnooooo oooooooo            n + 2 bytes from o + 1 back, n in 1...6
     ///     111ooooo nnnnnnnn oooooooo   n + 9 bytes from o + 1 back
     static func decompress(_ bytes: [UInt8], size: Int) -> [UInt8]? {
+        guard size <= ratioMax * bytes.count else { return nil }
         var output: [UInt8] = []
+        output.reserveCapacity(size)
+        var copied: [UInt8] = []
         var index = 0
         while index < bytes.count {
             let control = Int(bytes[index])
@@ -30,8 +36,14 @@ enum LZF {
             let distance = (control & 0x1F) << 8 + Int(bytes[index]) + 1
             index += 1
             guard distance <= output.count, output.count + length <= size else { return nil }
-            // May overlap what it writes, so byte by byte.
-            for _ in 0..<length { output.append(output[output.count - distance]) }
+            // The source may overlap what is written, and then doubles with each round.
+            let start = output.count - distance
+            while length > 0 {
+                copied.removeAll(keepingCapacity: true)
+                copied += output[start..<min(output.count, start + length)]
+                output += copied
+                length -= copied.count
+            }
         }
         return output.count == size ? output : nil
     }

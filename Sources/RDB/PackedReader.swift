@@ -13,6 +13,23 @@ struct PackedReader {
     private var count: UInt64 = 0
     /// The size of each entry of an intset.
     private var integerSize = 0
+    /// Whether entries are only counted, and returned empty.
+    private var skipsContents = false
+
+    /// The number of entries, or `countMax` if there are more. It copies none.
+    static func count(in bytes: [UInt8], _ format: Format, upTo countMax: Int) throws -> Int {
+        do {
+            var reader = try PackedReader(bytes, format)
+            if let count = reader.announcedCount, count <= bytes.count {
+                return min(Int(count), countMax)
+            }
+            reader.skipsContents = true
+            while reader.count < countMax, try reader.next() != nil {}
+            return Int(reader.count)
+        } catch RDBError.truncated {
+            throw RDBError.corrupt("invalid \(format)")
+        }
+    }
 
     /// Calls `body` with each entry; integers are passed as decimal text.
     static func forEachEntry(
@@ -60,14 +77,23 @@ struct PackedReader {
             }
         if entry != nil {
             count += 1
+            guard count <= announcedCount ?? count else { throw invalid }
         } else {
             guard try input.isAtEnd(), count == announcedCount ?? count else { throw invalid }
         }
         return entry
     }
 
+    private func text(of number: Int64) -> [UInt8] { skipsContents ? [] : [UInt8](decimal: number) }
+
+    private mutating func readBytes(_ count: UInt64) throws -> [UInt8] {
+        guard skipsContents else { return try input.readBytes(count) }
+        try input.skip(count)
+        return []
+    }
+
     private mutating func readInteger(size: Int) throws -> [UInt8] {
-        [UInt8](decimal: try input.readInteger(size: size))
+        text(of: try input.readInteger(size: size))
     }
 
     /// A size in one byte, or 254 and four more. A value also has a count of trailing free bytes.
@@ -76,7 +102,7 @@ struct PackedReader {
         guard first != Self.endMarker else { return nil }
         let size = first < 254 ? UInt64(first) : try input.readUnsigned(size: 4)
         let free = count % 2 == 1 ? try input.readByte() : 0
-        let bytes = try input.readBytes(size)
+        let bytes = try readBytes(size)
         try input.skip(UInt64(free))
         return bytes
     }
@@ -88,15 +114,15 @@ struct PackedReader {
         if previousSize == 254 { try input.skip(4) }
         let code = try input.readByte()
         switch code {
-        case 0x00...0x3F: return try input.readBytes(UInt64(code))
+        case 0x00...0x3F: return try readBytes(UInt64(code))
         case 0x40...0x7F:
-            return try input.readBytes(UInt64(code & 0x3F) << 8 | input.readUnsigned(size: 1))
-        case 0x80...0xBF: return try input.readBytes(input.readUnsigned(size: 4, bigEndian: true))
+            return try readBytes(UInt64(code & 0x3F) << 8 | input.readUnsigned(size: 1))
+        case 0x80...0xBF: return try readBytes(input.readUnsigned(size: 4, bigEndian: true))
         case 0xC0: return try readInteger(size: 2)
         case 0xD0: return try readInteger(size: 4)
         case 0xE0: return try readInteger(size: 8)
         case 0xF0: return try readInteger(size: 3)
-        case 0xF1...0xFD: return [UInt8](decimal: Int64(code - 0xF1))
+        case 0xF1...0xFD: return text(of: Int64(code - 0xF1))
         case 0xFE: return try readInteger(size: 1)
         default: throw invalid
         }
@@ -108,14 +134,14 @@ struct PackedReader {
         let code = try input.readByte()
         let entry: [UInt8]
         switch code {
-        case 0x00...0x7F: entry = [UInt8](decimal: Int64(code))
-        case 0x80...0xBF: entry = try input.readBytes(UInt64(code & 0x3F))
+        case 0x00...0x7F: entry = text(of: Int64(code))
+        case 0x80...0xBF: entry = try readBytes(UInt64(code & 0x3F))
         case 0xC0...0xDF:
             let bits = Int64(code & 0x1F) << 8 | Int64(try input.readByte())
-            entry = [UInt8](decimal: bits < 1 << 12 ? bits : bits - 1 << 13)
+            entry = text(of: bits < 1 << 12 ? bits : bits - 1 << 13)
         case 0xE0...0xEF:
-            entry = try input.readBytes(UInt64(code & 0x0F) << 8 | input.readUnsigned(size: 1))
-        case 0xF0: entry = try input.readBytes(input.readUnsigned(size: 4))
+            entry = try readBytes(UInt64(code & 0x0F) << 8 | input.readUnsigned(size: 1))
+        case 0xF0: entry = try readBytes(input.readUnsigned(size: 4))
         case 0xF1...0xF3: entry = try readInteger(size: Int(code - 0xF1) + 2)
         case 0xF4: entry = try readInteger(size: 8)
         case Self.endMarker: return nil

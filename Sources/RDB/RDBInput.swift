@@ -123,7 +123,9 @@ public struct RDBInput {
         let first = try readByte()
         switch first {
         case 0xC0...0xC2:
-            let text = [UInt8](decimal: try readInteger(size: 1 << Int(first & 3)))
+            let number = try readInteger(size: 1 << Int(first & 3))
+            guard sizeMax > 0 else { return nil }
+            let text = [UInt8](decimal: number)
             return text.count <= sizeMax ? text : nil
         case 0xC3:
             let (compressedSize, size) = (try readLength(), try readLength())

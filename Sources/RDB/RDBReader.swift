@@ -93,7 +93,7 @@ public struct RDBReader: Sendable {
     private func readKey(_ type: TypeCode, from input: inout RDBInput) throws -> RDBKey {
         let name = try input.readString(sizeMax: Self.nameSizeMax)
         let contents = try ValueDecoder.decode(
-            type, from: &input, version: version, sizeMax: valueSizeMax)
+            type, from: &input, version: version, within: ValueBudget(sizeMax: valueSizeMax))
         return RDBKey(
             database: database, name: name ?? [], contents: name == nil ? .tooLarge : contents)
     }

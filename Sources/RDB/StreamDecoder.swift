@@ -8,22 +8,19 @@ struct StreamDecoder {
     /// Flags of an entry in a node.
     static let deletedFlag: Int64 = 1
     static let sameFieldsFlag: Int64 = 2
-    /// A node can be larger than its contents: it has a header, and deleted entries.
-    private static let nodeSlack = 1 << 20
 
     /// 1 to 5; each adds fields to the one before.
     private let revision: Int
-    /// How many more bytes the value may have; negative once it is too large.
-    private var budget: Int
+    private var budget: ValueBudget
     private var entries: [StreamEntry] = []
 
-    static func decode(revision: Int, from input: inout RDBInput, sizeMax: Int) throws
+    static func decode(revision: Int, from input: inout RDBInput, within budget: ValueBudget) throws
         -> RDBContents
     {
-        var decoder = StreamDecoder(revision: revision, budget: sizeMax)
+        var decoder = StreamDecoder(revision: revision, budget: budget)
         let stream = try decoder.readStream(from: &input)
         if revision >= 4 { try input.skipStreamProducers() }
-        return decoder.budget < 0 ? .tooLarge : .value(.stream(stream))
+        return decoder.budget.isExceeded ? .tooLarge : .value(.stream(stream))
     }
 
     private static let invalid = RDBError.corrupt("invalid stream")
@@ -43,7 +40,7 @@ struct StreamDecoder {
             stream.metadata, length: entries.count, firstID: entries.first?.id)
         for _ in 0..<(try input.readLength()) {
             let group = try readGroup(from: &input, counters)
-            if budget >= 0 { stream.groups.append(group) }
+            if !budget.isExceeded { stream.groups.append(group) }
         }
         stream.groups = try Self.sorted(stream.groups, by: \.state.name)
         return stream
@@ -54,20 +51,23 @@ struct StreamDecoder {
     private mutating func readNode(from input: inout RDBInput) throws {
         guard let key = try input.readString(sizeMax: StreamID.size), key.count == StreamID.size
         else { throw Self.invalid }
-        let sizeMax = budget < 0 ? -1 : 2 * budget + Self.nodeSlack
-        guard let bytes = try input.readString(sizeMax: sizeMax) else { return budget = -1 }
+        guard let bytes = try budget.readContainer(from: &input) else { return }
+        defer { budget.release(containerSize: bytes.count) }
         do {
             var node = try PackedReader(bytes, .listpack)
-            try readEntries(from: &node, base: StreamID(bytes: key[...]))
+            try readEntries(from: &node, size: bytes.count, base: StreamID(bytes: key[...]))
         } catch RDBError.truncated {
             // The node ended, not the file.
             throw Self.invalid
         }
     }
 
-    private mutating func readEntries(from node: inout PackedReader, base: StreamID) throws {
+    private mutating func readEntries(
+        from node: inout PackedReader, size nodeSize: Int, base: StreamID
+    ) throws {
         func item() throws -> [UInt8] {
             guard let item = try node.next() else { throw Self.invalid }
+            try budget.check(elementSize: item.count)
             return item
         }
         func number(atLeast least: Int64 = 0) throws -> Int64 {
@@ -76,9 +76,15 @@ struct StreamDecoder {
             }
             return number
         }
+        func fieldCount(width: Int64) throws -> Int64 {
+            let count = try number(atLeast: 1)
+            guard count <= nodeSize else { throw Self.invalid }
+            try budget.reserve(fields: Int(width * count))
+            return count
+        }
         let count = UInt64(try number()) + UInt64(try number())
         var names: [[UInt8]] = []
-        for _ in 0..<(try number(atLeast: 1)) { names.append(try item()) }
+        for _ in 0..<(try fieldCount(width: 1)) { names.append(try item()) }
         guard try number() == 0 else { throw Self.invalid }
         for _ in 0..<count {
             let flags = try number()
@@ -87,16 +93,16 @@ struct StreamDecoder {
                 sequence: base.sequence &+ UInt64(bitPattern: try number(atLeast: .min)))
             var fields: [[UInt8]] = []
             if flags & Self.sameFieldsFlag != 0 {
+                try budget.reserve(fields: names.count)
                 for name in names { fields += [name, try item()] }
             } else {
-                for _ in 0..<(try number(atLeast: 1)) { fields += [try item(), try item()] }
+                for _ in 0..<(try fieldCount(width: 2)) { fields += [try item(), try item()] }
             }
             _ = try number()
             guard flags & Self.deletedFlag == 0 else { continue }
             guard entries.last?.id ?? .zero <= id else { throw Self.invalid }
-            if hasRoom(for: fields.reduce(0) { $0 + $1.count + 1 }) {
-                entries.append(StreamEntry(id: id, fields: fields))
-            }
+            guard try hasRoom(for: fields.reduce(0) { $0 + $1.count + 1 }) else { return }
+            entries.append(StreamEntry(id: id, fields: fields))
         }
         guard try node.next() == nil else { throw Self.invalid }
     }
@@ -117,13 +123,13 @@ struct StreamDecoder {
             let entry = PendingEntry(
                 id: try input.readRawStreamID(), consumer: [],
                 deliveredMs: try input.readUnsigned(size: 8), deliveryCount: try input.readLength())
-            guard hasRoom(for: StreamID.size) else { continue }
+            guard try hasRoom(for: StreamID.size) else { continue }
             guard unowned.updateValue(entry, forKey: entry.id) == nil else { throw Self.invalid }
         }
         func readOwnedIDs(of consumer: [UInt8]) throws {
             for _ in 0..<(try input.readLength()) {
                 let id = try input.readRawStreamID()
-                guard hasRoom(for: consumer.count) else { continue }
+                guard try hasRoom(for: consumer.count) else { continue }
                 guard var entry = unowned.removeValue(forKey: id) else { throw Self.invalid }
                 entry.consumer = consumer
                 group.pending.append(entry)
@@ -134,7 +140,7 @@ struct StreamDecoder {
                 name: try readName(from: &input), seenMs: try input.readUnsigned(size: 8))
             // The time of its last successful read.
             if revision >= 3 { try input.skip(8) }
-            if budget >= 0 { group.consumers.append(consumer) }
+            if !budget.isExceeded { group.consumers.append(consumer) }
             try readOwnedIDs(of: consumer.name)
         }
         if revision >= 5 {
@@ -145,11 +151,11 @@ struct StreamDecoder {
                 group.consumers.append(StreamConsumer(name: [], seenMs: 0))
             }
         }
-        guard unowned.isEmpty || budget < 0 else { throw Self.invalid }
+        guard unowned.isEmpty || budget.isExceeded else { throw Self.invalid }
         group.pending.sort { $0.id < $1.id }
         group.consumers = try Self.sorted(group.consumers, by: \.name)
         // Each consumer and pending entry is stored with the name of its group.
-        _ = hasRoom(for: name.count * (group.consumers.count + group.pending.count))
+        _ = try budget.spend(bytes: name.count * (group.consumers.count + group.pending.count))
         return group
     }
 
@@ -159,14 +165,14 @@ struct StreamDecoder {
     }
 
     private mutating func readName(from input: inout RDBInput) throws -> [UInt8] {
-        let name = try input.readString(sizeMax: budget)
-        if name == nil { budget = -1 }
-        return hasRoom(for: name?.count ?? 0) ? name ?? [] : []
+        let name = try budget.readString(from: &input)
+        return try hasRoom(for: name.count) ? name : []
     }
 
-    private mutating func hasRoom(for size: Int) -> Bool {
-        budget = max(budget - size - ValueDecoder.elementOverhead, -1)
-        return budget >= 0
+    /// Counts one cell of the stored stream.
+    private mutating func hasRoom(for size: Int) throws -> Bool {
+        budget.reserve(elements: 1)
+        return try budget.spend(bytes: size)
     }
 }
 

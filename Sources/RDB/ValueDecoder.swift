@@ -14,35 +14,26 @@ public enum RDBContents: Sendable, Equatable {
 
 /// Decodes one value of any encoding. A value that exceeds the size limit is skipped to its end.
 struct ValueDecoder {
-    /// Counted for each element besides its bytes, which bounds the number of short ones.
-    static let elementOverhead = 8
-    /// A container can be larger than its contents: it has a header, and scores as text.
-    private static let containerSlack = 64 << 10
-
     private let version: RDBVersion
-    /// How many more bytes the value may have; negative once it is too large.
-    private var budget: Int
+    private var budget: ValueBudget
     private var elements: [[UInt8]] = []
     private var fields: [HashField] = []
     private var members: [ScoredMember] = []
 
     static func decode(
-        _ type: TypeCode, from input: inout RDBInput, version: RDBVersion, sizeMax: Int
+        _ type: TypeCode, from input: inout RDBInput, version: RDBVersion,
+        within budget: ValueBudget
     ) throws -> RDBContents {
-        var decoder = ValueDecoder(version: version, sizeMax: sizeMax)
+        var decoder = ValueDecoder(version: version, budget: budget)
         return try decoder.decode(type, from: &input)
-    }
-
-    private init(version: RDBVersion, sizeMax: Int) {
-        self.version = version
-        budget = min(sizeMax, .max / 4)
     }
 
     private mutating func decode(_ type: TypeCode, from input: inout RDBInput) throws -> RDBContents
     {
         switch type {
         case .string:
-            return try input.readString(sizeMax: budget).map { .value(.string($0)) } ?? .tooLarge
+            let bytes = try budget.readString(from: &input)
+            return budget.isExceeded ? .tooLarge : .value(.string(bytes))
         case .list, .listZiplist, .quicklistOfZiplists, .quicklist, .set, .setIntset, .setListpack:
             try readElements(type, from: &input)
             if [.set, .setIntset, .setListpack].contains(type) {
@@ -63,7 +54,7 @@ struct ValueDecoder {
         case .stream1, .stream2, .stream3, .stream4, .stream5:
             let revisions: [TypeCode] = [.stream1, .stream2, .stream3, .stream4, .stream5]
             let revision = revisions.count { $0.rawValue <= type.rawValue }
-            return try StreamDecoder.decode(revision: revision, from: &input, sizeMax: budget)
+            return try StreamDecoder.decode(revision: revision, from: &input, within: budget)
         case .array:
             try input.skipArray()
             return .unsupported("array")
@@ -72,7 +63,7 @@ struct ValueDecoder {
     }
 
     private func finish(_ value: Value, count: Int, unique names: [[UInt8]]) throws -> RDBContents {
-        guard budget >= 0 else { return .tooLarge }
+        guard !budget.isExceeded else { return .tooLarge }
         guard Set(names).count == names.count else { throw RDBError.corrupt("duplicate element") }
         return count > 0 ? .value(value) : .empty
     }
@@ -83,16 +74,34 @@ struct ValueDecoder {
         if type == .listZiplist { return try readPackedElements(.ziplist, from: &input) }
         if type == .setIntset { return try readPackedElements(.intset, from: &input) }
         if type == .setListpack { return try readPackedElements(.listpack, from: &input) }
+        guard type == .list || type == .set else { return try readQuicklist(type, from: &input) }
+        for _ in 0..<(try readCount(from: &input)) { try add(budget.readString(from: &input)) }
+    }
+
+    /// Counts the elements of all nodes before it unpacks any.
+    private mutating func readQuicklist(_ type: TypeCode, from input: inout RDBInput) throws {
+        let format: PackedReader.Format = type == .quicklist ? .listpack : .ziplist
+        var nodes: [(bytes: [UInt8], isPlain: Bool)] = []
         for _ in 0..<(try input.readLength()) {
-            if type == .quicklistOfZiplists {
-                try readPackedElements(.ziplist, from: &input)
-                continue
-            }
-            // A quicklist node is one plain element (1) or a listpack (2).
-            switch type == .quicklist ? try input.readLength() : 1 {
-            case 1: add(try readString(from: &input))
-            case 2: try readPackedElements(.listpack, from: &input)
+            // A node is one plain element (1) or a container (2).
+            switch type == .quicklist ? try input.readLength() : 2 {
+            case 1:
+                budget.reserve(elements: 1)
+                let element = try budget.readString(from: &input)
+                if try budget.spend(bytes: element.count) { nodes.append((element, true)) }
+            case 2:
+                if let bytes = try readContainer(format, width: 1, from: &input) {
+                    nodes.append((bytes, false))
+                }
             default: throw RDBError.corrupt("invalid quicklist node")
+            }
+        }
+        nodes.reverse()
+        while !budget.isExceeded, let node = nodes.popLast() {
+            if node.isPlain {
+                elements.append(node.bytes)
+            } else {
+                try unpack(node.bytes, format, width: 1) { try $0.add($1[0]) }
             }
         }
     }
@@ -100,7 +109,7 @@ struct ValueDecoder {
     private mutating func readPackedElements(
         _ format: PackedReader.Format, from input: inout RDBInput
     ) throws {
-        try readPacked(format, width: 1, from: &input) { $0.add($1[0]) }
+        try readPacked(format, width: 1, from: &input) { try $0.add($1[0]) }
     }
 
     private mutating func readMembers(_ type: TypeCode, from input: inout RDBInput) throws {
@@ -110,8 +119,8 @@ struct ValueDecoder {
                 try $0.add(member: $1[0], score: Self.score(text: $1[1]))
             }
         }
-        for _ in 0..<(try input.readLength()) {
-            let member = try readString(from: &input)
+        for _ in 0..<(try readCount(from: &input)) {
+            let member = try budget.readString(from: &input)
             let score =
                 type == .sortedSet
                 ? Double(bitPattern: try input.readUnsigned(size: 8))
@@ -139,7 +148,7 @@ struct ValueDecoder {
     /// earliest. Valkey puts it last, as an absolute time or -1.
     private mutating func readFields(_ type: TypeCode, from input: inout RDBInput) throws {
         let earliestMs = type == .expiringHash ? try input.readUnsigned(size: 8) : 1
-        for _ in 0..<(try input.readLength()) {
+        for _ in 0..<(try readCount(from: &input)) {
             var deadlineMs: UInt64?
             if type != .hash, !version.isValkey, case let distance = try input.readLength(),
                 distance > 0
@@ -147,7 +156,9 @@ struct ValueDecoder {
                 let (sum, overflow) = earliestMs.addingReportingOverflow(distance - 1)
                 deadlineMs = overflow ? .max : sum
             }
-            let (name, value) = (try readString(from: &input), try readString(from: &input))
+            let (name, value) = (
+                try budget.readString(from: &input), try budget.readString(from: &input)
+            )
             if type != .hash, version.isValkey, case let time = try input.readUnsigned(size: 8),
                 time != .max
             {
@@ -173,24 +184,39 @@ struct ValueDecoder {
 
     // MARK: The size limit
 
-    private mutating func readString(from input: inout RDBInput) throws -> [UInt8] {
-        if let bytes = try input.readString(sizeMax: budget) { return bytes }
-        budget = -1
-        return []
+    private mutating func readCount(from input: inout RDBInput) throws -> UInt64 {
+        let count = try input.readLength()
+        budget.reserve(elements: count)
+        return count
     }
 
-    /// Passes the entries of a container to `add`, `width` at a time.
+    /// Reads a container and counts its elements, each of `width` entries. Nil if they do not fit.
+    private mutating func readContainer(
+        _ format: PackedReader.Format, width: Int, from input: inout RDBInput
+    ) throws -> [UInt8]? {
+        guard let bytes = try budget.readContainer(from: &input) else { return nil }
+        let count = try PackedReader.count(
+            in: bytes, format, upTo: width * (budget.elementsLeft + 1))
+        budget.reserve(elements: UInt64(count / width))
+        return budget.isExceeded ? nil : bytes
+    }
+
     private mutating func readPacked(
         _ format: PackedReader.Format, width: Int, from input: inout RDBInput,
         add: (inout ValueDecoder, [[UInt8]]) throws -> Void
     ) throws {
-        let sizeMax = budget < 0 ? -1 : 2 * budget + Self.containerSlack
-        guard let bytes = try input.readString(sizeMax: sizeMax) else {
-            budget = -1
-            return
-        }
+        guard let bytes = try readContainer(format, width: width, from: &input) else { return }
+        try unpack(bytes, format, width: width, add: add)
+    }
+
+    /// Passes the entries of a container to `add`, `width` at a time.
+    private mutating func unpack(
+        _ bytes: [UInt8], _ format: PackedReader.Format, width: Int,
+        add: (inout ValueDecoder, [[UInt8]]) throws -> Void
+    ) throws {
         var entries: [[UInt8]] = []
         try PackedReader.forEachEntry(in: bytes, format) { entry in
+            try budget.check(elementSize: entry.count)
             entries.append(entry)
             guard entries.count == width else { return }
             try add(&self, entries)
@@ -199,18 +225,15 @@ struct ValueDecoder {
         guard entries.isEmpty else { throw RDBError.corrupt("incomplete element in a \(format)") }
     }
 
-    private mutating func hasRoom(for size: Int) -> Bool {
-        budget = max(budget - size - Self.elementOverhead, -1)
-        return budget >= 0
-    }
-
-    private mutating func add(_ element: [UInt8]) {
-        if hasRoom(for: element.count) { elements.append(element) }
+    private mutating func add(_ element: [UInt8]) throws {
+        if try budget.spend(bytes: element.count) { elements.append(element) }
     }
 
     private mutating func add(member: [UInt8], score: Double) throws {
         guard !score.isNaN else { throw RDBError.corrupt("a score is not a number") }
-        if hasRoom(for: member.count) { members.append(ScoredMember(member: member, score: score)) }
+        if try budget.spend(bytes: member.count) {
+            members.append(ScoredMember(member: member, score: score))
+        }
     }
 
     private mutating func add(_ field: HashField) throws {
@@ -220,6 +243,6 @@ struct ValueDecoder {
         var field = field
         // The model reserves 0 for no expiry.
         if field.deadlineMs == 0 { field.deadlineMs = 1 }
-        if hasRoom(for: field.name.count + field.value.count) { fields.append(field) }
+        if try budget.spend(bytes: field.name.count + field.value.count) { fields.append(field) }
     }
 }

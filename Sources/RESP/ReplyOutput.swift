@@ -79,5 +79,21 @@ extension Reply {
         }
     }
 
+    /// The bytes of its bulk strings, and the number of values at all levels below it.
+    public var extent: (bytes: Int, values: Int) {
+        switch self {
+        case .bulk(let content), .verbatim(let content): (content.count, 0)
+        case .array(let items), .map(let items), .set(let items), .push(let items),
+            .pairs(let items), .keyed(let items):
+            items.reduce(into: (bytes: 0, values: items.count)) { total, item in
+                let extent = item.extent
+                total.bytes += extent.bytes
+                total.values += extent.values
+            }
+        case .simple, .error, .bigNumber, .decimal, .integer, .null, .nullArray, .double, .boolean:
+            (0, 0)
+        }
+    }
+
     private static let overhead = 32
 }

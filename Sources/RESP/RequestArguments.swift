@@ -4,6 +4,9 @@ internal import MartletEssentials
 public protocol RequestArguments {
     var argumentCount: Int { get }
 
+    /// The sender's `RequestLimits.replySizeMax`.
+    var replySizeMax: Int { get }
+
     /// Bytes of the argument.
     func argumentSize(_ index: Int) -> Int
 
@@ -24,8 +27,14 @@ public protocol RequestArguments {
 /// plan.
 public struct ArgumentList: RequestArguments, Sendable, Equatable {
     public let values: [[UInt8]]
+    public private(set) var replySizeMax = RequestLimits.replySizeMaxFloor
 
     public init(_ values: [[UInt8]]) { self.values = values }
+
+    public init(_ values: [[UInt8]], replySizeMax: Int) {
+        self.values = values
+        self.replySizeMax = replySizeMax
+    }
 
     public init(_ words: [String]) { self.values = words.map { Array($0.utf8) } }
 

@@ -39,6 +39,8 @@ public struct RequestParser: RequestArguments, Sendable {
         }
     }
 
+    public var replySizeMax: Int { limits.replySizeMax }
+
     var buffer: [UInt8] = []
     /// Where the present command begins.
     var start = 0

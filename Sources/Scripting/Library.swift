@@ -12,4 +12,9 @@ public struct Library: Sendable {
     public let code: [UInt8]
     /// In the order of registration. No two names differ only in case.
     public let functions: [Function]
+
+    /// The bytes of its code, and of the names and descriptions that the code has generated.
+    public var size: Int {
+        functions.reduce(code.count) { $0 + $1.name.utf8.count + ($1.description?.count ?? 0) }
+    }
 }

@@ -60,7 +60,11 @@ public final class ScriptEngine {
     }
 
     /// Runs a library's body to learn its functions. The engine does not keep the library.
-    public func load(library code: [UInt8]) throws(ScriptError) -> Library {
+    ///
+    /// - Parameter options: the limits of that run.
+    public func load(library code: [UInt8], options: ScriptOptions = ScriptOptions())
+        throws(ScriptError) -> Library
+    {
         guard Shebang.isPresent(in: code) else { throw ScriptError("ERR Missing library metadata") }
         guard let line = Shebang(code) else { throw ScriptError("ERR Invalid library metadata") }
         let name = try line.libraryName()
@@ -69,7 +73,7 @@ public final class ScriptEngine {
             .compile, chunk, slicesMax: Self.compileSlicesMax,
             timeout: "ERR Error compiling function: the library is too large")
         let registered = try complete(
-            .register, chunk, slicesMax: Self.registerSlicesMax,
+            .register, chunk, slicesMax: Self.registerSlicesMax, options: options,
             timeout: "ERR Error registering functions: ERR FUNCTION LOAD timeout")
         guard case .array(let entries) = registered, !entries.isEmpty else {
             throw ScriptError("ERR No functions registered")
@@ -102,10 +106,11 @@ public final class ScriptEngine {
 
     /// Runs a job that makes no requests to its end.
     private func complete(
-        _ kind: martlet_lua_job_kind, _ chunk: Chunk, slicesMax: Int, timeout: String
+        _ kind: martlet_lua_job_kind, _ chunk: Chunk, slicesMax: Int,
+        options: ScriptOptions = ScriptOptions(), timeout: String
     ) throws(ScriptError) -> Reply {
         let machine = pool.take()
-        machine?.start(kind, chunk, name: "", keys: [], arguments: [], options: ScriptOptions())
+        machine?.start(kind, chunk, name: "", keys: [], arguments: [], options: options)
         let run = ScriptRun(machine: machine, pool: pool)
         for _ in 0..<slicesMax {
             switch run.resume() {

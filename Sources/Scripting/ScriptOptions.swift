@@ -8,7 +8,8 @@ public struct ScriptOptions: Sendable {
     /// How much the run may add to its heap. That includes garbage, which can be as large as the
     /// live data, and one copy of the result or of a command's arguments.
     public var memoryBytesMax: Int
-    /// The limit on the result: the bytes of its strings, and nine bytes for each value.
+    /// The limit on the result: the bytes of its strings, and nine bytes for each value. The
+    /// number of values is limited too, since a table can hold one string or table many times.
     public var replyBytesMax: Int
 
     public init(seed: UInt64 = 0, memoryBytesMax: Int = 128 << 20, replyBytesMax: Int = 32 << 20) {

@@ -74,8 +74,8 @@ import Testing
 
     @Test func `the size limit counts all elements`() throws {
         let list = DumpPayload.encode(.list([[1, 2], []]))
-        #expect(try decode(list, sizeMax: 18) == .list([[1, 2], []]))
-        #expect(throws: DumpPayload.Failure.tooLarge) { try decode(list, sizeMax: 17) }
+        #expect(try decode(list, sizeMax: 258) == .list([[1, 2], []]))
+        #expect(throws: DumpPayload.Failure.tooLarge) { try decode(list, sizeMax: 257) }
         #expect(throws: DumpPayload.Failure.tooLarge) {
             try decode(payload(hex("00 c3 02 81ffffffffffffffff 0061")))
         }

@@ -96,8 +96,9 @@ extension ProcessTests {
                 for index in 1...100 {
                     #expect(try polite.run("INCR", "small") == .integer(Int64(index)))
                 }
+                // Each is evicted, or gets an error.
                 for reader in readers {
-                    _ = try reader.receive(atLeast: 64 << 20, pieceMax: 1 << 20, pauseMs: 0)
+                    _ = try reader.receive(atLeast: 1, pieceMax: 1 << 20, pauseMs: 0)
                 }
                 #expect(try Self.figure("used_memory_peak", polite) < 640 << 20)
             }

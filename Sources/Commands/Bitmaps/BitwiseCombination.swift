@@ -36,7 +36,16 @@ struct BitwiseCombination: MultiKeyCommand {
             throw CommandFailure("ERR BITOP NOT must be called with a single source key.")
         }
         destination = arguments.argument(2)
-        sources = arguments.arguments(from: 3)
+        sources = Self.withoutRepetitions(arguments.arguments(from: 3), combining)
+    }
+
+    /// A repeated source changes nothing, except that `XOR` cancels pairs.
+    private static func withoutRepetitions(_ keys: [[UInt8]], _ combining: Operator) -> [[UInt8]] {
+        var counts = Dictionary(keys.map { ($0, 1) }, uniquingKeysWith: +)
+        return keys.flatMap { key -> [[UInt8]] in
+            guard let count = counts.removeValue(forKey: key) else { return [] }
+            return combining == .xor && count.isMultiple(of: 2) ? [key, key] : [key]
+        }
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {

@@ -32,7 +32,11 @@ struct RandomPicks: Sendable {
 
     /// The reply's size is bounded by the count, and not only by the collection's size.
     var workload: WorkEstimate {
-        WorkEstimate(fixed: 64 * min(max(-count, 0), Self.repeatedCountMax), perValueByte: 1)
+        guard count < 0 else { return .readsValue }
+        let picks = min(-count, Self.repeatedCountMax)
+        var workload = WorkEstimate.readsElements(picks)
+        workload.fixed = 64 * picks
+        return workload
     }
 
     /// One index in `0..<size`; nil if `size` is 0.
@@ -45,21 +49,31 @@ struct RandomPicks: Sendable {
     ///
     /// - Parameter bytes: what an element adds to the reply.
     func elements<Element>(
-        size: Int, seed: UInt64, at element: (Int) -> Element, bytes: (Element) -> Int
+        size: Int, _ input: EvaluationInput, at element: (Int) -> Element, bytes: (Element) -> Int
     ) throws(CommandFailure) -> [Element] {
         guard size > 0 else { return [] }
-        var random = SeededRandom(seed: seed)
+        var random = SeededRandom(seed: input.seed)
         guard min(count, size) <= 2 * Self.repeatedCountMax else {
             let most = 2 * Self.repeatedCountMax
             throw CommandFailure("ERR value is out of range, at most \(most) elements are returned")
         }
-        guard count < 0 else { return distinctIndices(below: size, &random).map(element) }
+        guard count < 0 else {
+            var budget = input.makeReplyBudget()
+            return try distinctIndices(below: size, &random).map { index throws(CommandFailure) in
+                let pick = element(index)
+                try budget.spend(bytes: bytes(pick))
+                return pick
+            }
+        }
         guard -count <= Self.repeatedCountMax else { throw Self.tooMany }
         var picks: [Element] = []
+        var large: [Int: Element] = [:]
         var total = 0
         for _ in 0 ..< -count {
             guard total <= Self.repeatedBytesMax else { throw Self.tooMany }
-            let pick = element(Int.random(in: 0..<size, using: &random))
+            let index = Int.random(in: 0..<size, using: &random)
+            let pick = large[index] ?? element(index)
+            if bytes(pick) >= ReplyBudget.sharedSizeMin { large[index] = pick }
             total += bytes(pick)
             picks.append(pick)
         }

@@ -141,7 +141,9 @@ enum GeoCommands {
         // Computing a member's distance costs several times as much as reading it.
         KeyOperation(.read, workload: WorkEstimate(perValueByte: 8)) {
             input throws(CommandFailure) in
-            Outcome(try GeoSearch(arguments, form, in: input.sortedSet()).reply())
+            Outcome(
+                try GeoSearch(arguments, form, in: input.sortedSet()).reply(
+                    within: input.makeReplyBudget()))
         }
     }
 

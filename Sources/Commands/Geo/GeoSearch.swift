@@ -23,8 +23,9 @@ struct GeoSearch {
     }
 
     private struct Match {
-        let entry: ScoredMember
-        let point: GeoPoint
+        let rank: Int
+        /// Of the member, which is copied only if it is in the result.
+        let size: Int
         let meters: Double
     }
 
@@ -185,7 +186,7 @@ struct GeoSearch {
     private var hasDetails: Bool { with.distance || with.hash || with.coordinates }
 
     /// The client's reply, or the members and scores to be stored.
-    func reply() -> Reply {
+    func reply(within budget: consuming ReplyBudget) throws(CommandFailure) -> Reply {
         var matches = findMatches(countMax: takesAny ? count ?? .max : .max)
         // A count without ANY asks for the nearest.
         if isDescending == true {
@@ -194,10 +195,17 @@ struct GeoSearch {
             matches.sort { $0.meters < $1.meters }
         }
         let kept = matches.prefix(count ?? .max)
-        guard stores else { return .array(kept.map(item)) }
+        let set = set ?? .empty
+        guard stores else {
+            let width =
+                [hasDetails, with.distance, with.hash].count { $0 } + (with.coordinates ? 4 : 1)
+            try budget.spend(bytes: kept.reduce(0) { $0 + $1.size }, values: width * kept.count)
+            return .array(kept.map { item(set.member(at: $0.rank), meters: $0.meters) })
+        }
         let members = kept.map { match in
-            let score = storesDistance ? match.meters / unit.meters : match.entry.score
-            return ScoredMember(member: match.entry.member, score: score)
+            var entry = set.member(at: match.rank)
+            if storesDistance { entry.score = match.meters / unit.meters }
+            return entry
         }
         return Reply(members, withScores: true)
     }
@@ -211,10 +219,11 @@ struct GeoSearch {
             let start = set.count(belowScore: scores.lowerBound, orEqual: false)
             let end = set.count(belowScore: scores.upperBound, orEqual: false)
             for first in stride(from: start, to: end, by: windowSize) {
-                for entry in set.members(in: first..<min(first + windowSize, end)) {
+                let ranks = first..<min(first + windowSize, end)
+                for (rank, entry) in zip(ranks, set.scores(in: ranks)) {
                     let point = GeoPoint(score: entry.score)
                     guard let meters = area.distance(to: point) else { continue }
-                    matches.append(Match(entry: entry, point: point, meters: meters))
+                    matches.append(Match(rank: rank, size: entry.size, meters: meters))
                     if matches.count == countMax { return matches }
                 }
             }
@@ -222,12 +231,12 @@ struct GeoSearch {
         return matches
     }
 
-    private func item(_ match: Match) -> Reply {
-        var parts = [Reply.bulk(match.entry.member)]
-        if with.distance { parts.append(unit.reply(meters: match.meters)) }
+    private func item(_ entry: ScoredMember, meters: Double) -> Reply {
+        var parts = [Reply.bulk(entry.member)]
+        if with.distance { parts.append(unit.reply(meters: meters)) }
         // The score is within the area's ranges, so it fits.
-        if with.hash { parts.append(.integer(Int64(match.entry.score))) }
-        if with.coordinates { parts.append(match.point.reply) }
+        if with.hash { parts.append(.integer(Int64(entry.score))) }
+        if with.coordinates { parts.append(GeoPoint(score: entry.score).reply) }
         return hasDetails ? .array(parts) : parts[0]
     }
 }

@@ -132,9 +132,9 @@ enum FieldExpiryCommands {
             return KeyOperation(
                 .read, workload: .constant, traits: isAbsolute ? [] : .readsTimeToLive
             ) { input throws(CommandFailure) in
-                let hash = try input.hash()
+                var hash = try HashDraft(input)
                 let replies = names.map { name -> Reply in
-                    guard let field = hash?.field(named: name) else { return noField }
+                    guard let field = hash.field(named: name) else { return noField }
                     guard let timeMs = field.deadlineMs else { return noExpiry }
                     let ms = min(timeMs - min(timeMs, isAbsolute ? 0 : input.nowMs), .max / 2)
                     return .integer(Int64(unit == .seconds ? (ms + 500) / 1000 : ms))
@@ -163,16 +163,22 @@ enum FieldExpiryCommands {
     {
         let options = try FieldOptions(arguments, isSet: false)
         let names = arguments.arguments(from: options.firstField)
-        return KeyOperation(options.timeOption == nil ? .read : .readModifyWrite) {
+        var workload = WorkEstimate.readsElements(names.count)
+        if options.timeOption != nil { workload.perValueByte *= Operation.storingCost }
+        return KeyOperation(
+            options.timeOption == nil ? .read : .readModifyWrite, workload: workload
+        ) {
             input throws(CommandFailure) in
             var hash = try HashDraft(input)
             let timeMs = try options.expiry?.fieldTimeMs(nowMs: input.nowMs, command: "hgetex")
-            let fields = names.map { name -> HashField? in
-                guard let field = hash.field(named: name) else { return nil }
-                if options.timeOption != nil { hash.expire(field, atMs: timeMs) }
-                return field
+            let reply = try input.reply(withValuesOf: names) { name in
+                let value = hash.value(of: name)
+                if options.timeOption != nil, let field = hash.field(named: name) {
+                    hash.expire(field, atMs: timeMs)
+                }
+                return value
             }
-            return Outcome(try input.reply(withValuesOf: fields), hash.mutation)
+            return Outcome(reply, hash.mutation)
         }
     }
 

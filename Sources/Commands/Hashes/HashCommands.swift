@@ -56,7 +56,7 @@ enum HashCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly])],
             complexity: "O(1)",
             summary: "Check whether a hash has a field",
-            run: .key(inspect { .integer($0 == nil ? 0 : 1) })),
+            run: .key(contains)),
         CommandSpec(
             "hstrlen", arity: 3, group: .hash, since: "3.2.0",
             flags: [.readonly, .fast],
@@ -160,7 +160,8 @@ enum HashCommands {
     ) -> CommandImplementation.KeyParser {
         { arguments in
             let name = arguments.argument(2)
-            return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
+            return KeyOperation(.read, workload: .readsElements(1)) {
+                input throws(CommandFailure) in
                 Outcome(reply(try input.hash()?.field(named: name)))
             }
         }
@@ -179,6 +180,13 @@ enum HashCommands {
         }
     }
 
+    private static func contains(_ arguments: ArgumentList) -> KeyOperation {
+        let name = arguments.argument(2)
+        return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
+            Outcome(.integer(try input.hash()?.contains(name) == true ? 1 : 0))
+        }
+    }
+
     private static func length(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
             Outcome(.integer(Int64(try input.hash()?.count ?? 0)))
@@ -187,9 +195,10 @@ enum HashCommands {
 
     private static func getMany(_ arguments: ArgumentList) -> KeyOperation {
         let names = arguments.arguments(from: 2)
-        return KeyOperation(.read) { input throws(CommandFailure) in
-            let hash = try input.hash()
-            return Outcome(try input.reply(withValuesOf: names.map { hash?.field(named: $0) }))
+        return KeyOperation(.read, workload: .readsElements(names.count)) {
+            input throws(CommandFailure) in
+            var hash = try HashDraft(input)
+            return Outcome(try input.reply(withValuesOf: names) { hash.value(of: $0) })
         }
     }
 
@@ -200,14 +209,19 @@ enum HashCommands {
             return KeyOperation(.read) { input throws(CommandFailure) in
                 let hash = try input.hash() ?? .empty
                 let index = RandomPicks.index(below: hash.count, seed: input.seed)
-                return Outcome(index.map { .bulk(hash.field(at: $0).name) } ?? .null)
+                return Outcome(index.map { .bulk(hash.name(at: $0)) } ?? .null)
             }
         }
         return KeyOperation(.read, workload: picks.workload) { input throws(CommandFailure) in
             let hash = try input.hash() ?? .empty
-            let fields = try picks.elements(size: hash.count, seed: input.seed, at: hash.field(at:))
-            { $0.name.count + (picks.hasOption ? $0.value.count : 0) }
-            guard picks.hasOption else { return Outcome(.array(fields.map { .bulk($0.name) })) }
+            guard picks.hasOption else {
+                let names = try picks.elements(
+                    size: hash.count, input, at: hash.name(at:), bytes: \.count)
+                return Outcome(.array(names.map { .bulk($0) }))
+            }
+            let fields = try picks.elements(size: hash.count, input, at: hash.field(at:)) {
+                $0.name.count + $0.value.count
+            }
             return Outcome(.pairs(fields.flatMap(\.pair)))
         }
     }
@@ -237,7 +251,7 @@ enum HashCommands {
             return KeyOperation(.readModifyWrite, payloadSize: arguments.size(from: 2)) {
                 input throws(CommandFailure) in
                 let hash = try input.hash() ?? .empty
-                let added = Set(fields.lazy.map(\.name).filter { hash.field(named: $0) == nil })
+                let added = Set(fields.lazy.map(\.name).filter { !hash.contains($0) })
                 let edits = fields.map { HashEdit.set($0.name, value: $0.value, deadline: .remove) }
                 return Outcome(reply(added.count), .edit(.hash(edits)))
             }
@@ -248,7 +262,7 @@ enum HashCommands {
         let (name, value) = (arguments.argument(2), arguments.argument(3))
         return KeyOperation(.readModifyWrite, payloadSize: arguments.size(from: 2)) {
             input throws(CommandFailure) in
-            guard try input.hash()?.field(named: name) == nil else { return Outcome(.integer(0)) }
+            guard try input.hash()?.contains(name) != true else { return Outcome(.integer(0)) }
             return Outcome(.integer(1), .edit(.hash([.set(name, value: value, deadline: .remove)])))
         }
     }
@@ -257,7 +271,7 @@ enum HashCommands {
         let names = arguments.arguments(from: 2)
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             var hash = try HashDraft(input)
-            let count = names.count { hash.remove($0) != nil }
+            let count = names.count { hash.remove($0) }
             return Outcome(.integer(Int64(count)), hash.mutation)
         }
     }
@@ -268,8 +282,11 @@ enum HashCommands {
         let names = arguments.arguments(from: try arguments.firstField(countAt: 3))
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             var hash = try HashDraft(input)
-            let fields = names.map { hash.remove($0) }
-            return Outcome(try input.reply(withValuesOf: fields), hash.mutation)
+            let reply = try input.reply(withValuesOf: names) { name in
+                defer { _ = hash.remove(name) }
+                return hash.value(of: name)
+            }
+            return Outcome(reply, hash.mutation)
         }
     }
 
@@ -329,12 +346,16 @@ extension HashField {
 }
 
 extension EvaluationInput {
-    /// The values of `fields`. A request may repeat a name, so the hash's size is no bound.
-    func reply(withValuesOf fields: [HashField?]) throws(CommandFailure) -> Reply {
-        let sizeMax = max(size, RandomPicks.repeatedBytesMax)
-        guard fields.reduce(0, { $0 + ($1?.value.count ?? 0) }) <= sizeMax else {
-            throw CommandFailure("ERR reply exceeds maximum allowed size (\(sizeMax) bytes)")
-        }
-        return .array(fields.map { $0.map { .bulk($0.value) } ?? .null })
+    /// The value of each field. A request may repeat a name, so the hash's size is no bound.
+    func reply(withValuesOf names: [[UInt8]], _ value: ([UInt8]) -> [UInt8]?) throws(CommandFailure)
+        -> Reply
+    {
+        var budget = makeReplyBudget()
+        return .array(
+            try names.map { name throws(CommandFailure) in
+                guard let value = value(name) else { return .null }
+                try budget.spend(bytes: value.count)
+                return .bulk(value)
+            })
     }
 }

@@ -59,8 +59,9 @@ enum DumpCommands {
 
     private static func serialize(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: WorkEstimate(perValueByte: Operation.storingCost)) {
-            input in
-            Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
+            input throws(CommandFailure) in
+            try input.checkReply(bytes: input.contents?.size ?? 0)
+            return Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
         }
     }
 
@@ -116,7 +117,9 @@ enum DumpCommands {
         guard timeToLive >= 0 else {
             throw CommandFailure("ERR Invalid TTL value, must be >= 0")
         }
-        let value = try input.value(ofPayload: request.payload)
+        let value = try input.value(
+            ofPayload: request.payload,
+            command: DumpPayload.CommandLimits(valueSizeMax: input.valueSizeMax))
         guard timeToLive > 0 else {
             return Outcome(.ok, input.replacement(by: value, expiryMs: nil))
         }

@@ -32,6 +32,8 @@ public struct ScanRequest: Sendable, Equatable {
         }
     }
 
+    /// A parsed pattern takes about 32 times its length.
+    private static let patternSizeMax = 1 << 20
     private static let invalidCursor = CommandFailure("ERR invalid cursor")
 
     /// Parses the value of `COUNT`.
@@ -43,6 +45,10 @@ public struct ScanRequest: Sendable, Equatable {
 
     /// Parses the value of `MATCH`; nil if it matches everything.
     static func match(_ pattern: [UInt8]) throws(CommandFailure) -> Glob? {
+        guard pattern.count <= patternSizeMax else {
+            throw CommandFailure(
+                "ERR pattern exceeds maximum allowed size (\(patternSizeMax) bytes)")
+        }
         let glob = Glob(pattern)
         guard glob.isBounded else { throw Glob.tooLong }
         return glob.matchesAll ? nil : glob

@@ -153,8 +153,12 @@ extension Operation {
 
 extension EvaluationInput {
     /// Decodes a `DUMP` payload within the limit of its type. Only a string's begins with 0.
-    func value(ofPayload payload: [UInt8]) throws(CommandFailure) -> Value {
-        try Value(payload: payload, sizeMax: payload.first == 0 ? valueSizeMax : collectionSizeMax)
+    func value(ofPayload payload: [UInt8], command: DumpPayload.CommandLimits? = nil)
+        throws(CommandFailure) -> Value
+    {
+        try Value(
+            payload: payload, sizeMax: payload.first == 0 ? valueSizeMax : collectionSizeMax,
+            command: command)
     }
 
     /// The write that replaces the key by `value`, of which nothing may be left by now.
@@ -170,9 +174,11 @@ extension EvaluationInput {
 
 extension Value {
     /// Decodes a `DUMP` payload, with Redis' errors.
-    init(payload: [UInt8], sizeMax: Int) throws(CommandFailure) {
+    init(payload: [UInt8], sizeMax: Int, command: DumpPayload.CommandLimits? = nil)
+        throws(CommandFailure)
+    {
         do {
-            self = try DumpPayload.decode(payload, sizeMax: sizeMax)
+            self = try DumpPayload.decode(payload, sizeMax: sizeMax, command: command)
         } catch {
             switch error {
             case .versionOrChecksum:
@@ -181,6 +187,11 @@ extension Value {
             // A payload begins with its type, which is 0 for a string.
             case .tooLarge where payload.first == 0: throw .tooLarge
             case .tooLarge: throw .collectionTooLarge(sizeMax: sizeMax)
+            case .elementTooLarge: throw .tooLarge
+            case .expandsTooFar:
+                throw CommandFailure(
+                    "ERR the unpacked payload exceeds maximum allowed size: write the key in parts"
+                )
             case .unsupported(let type):
                 throw CommandFailure("ERR Bad data format: \(type) is not supported")
             }

@@ -81,6 +81,7 @@ enum ListCommands {
             let indices = end.indices(count ?? 1, of: list)
             guard !indices.isEmpty else { return Outcome(.array([])) }
             try input.checkReply(elements: indices.count)
+            try input.checkReply(bytes: list.size(of: indices))
             var elements = list.elements(in: indices).map { Reply.bulk($0) }
             if end == .right { elements.reverse() }
             return Outcome(

@@ -54,7 +54,7 @@ enum ListIndexCommands {
 
     private static func element(_ arguments: ArgumentList) -> KeyOperation {
         let argument = arguments.integer(2)
-        return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
+        return KeyOperation(.read, workload: .readsElements(1)) { input throws(CommandFailure) in
             guard let list = try input.list(), let index = try index(argument, in: list) else {
                 return Outcome(.null)
             }
@@ -68,6 +68,7 @@ enum ListIndexCommands {
             let list = try input.list() ?? .empty
             let indices = range.indices(count: list.count)
             try input.checkReply(elements: indices.count)
+            try input.checkReply(bytes: list.size(of: indices))
             return Outcome(.array(list.elements(in: indices).map { .bulk($0) }))
         }
     }

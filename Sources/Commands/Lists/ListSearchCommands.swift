@@ -39,7 +39,7 @@ enum ListSearchCommands {
         while !unread.isEmpty {
             let window = end == .left ? unread.prefix(windowSize) : unread.suffix(windowSize)
             unread = end == .left ? unread.dropFirst(windowSize) : unread.dropLast(windowSize)
-            var matches = zip(window, list.elements(in: window)).filter { $1 == element }.map(\.0)
+            var matches = list.indices(of: element, in: window)
             if end == .right { matches.reverse() }
             found += matches.dropFirst(skipped).prefix(countMax - found.count)
             skipped -= min(skipped, matches.count)

@@ -103,16 +103,22 @@ struct SetAlgebra: MultiKeyCommand {
     private var hasBase = false
     /// For a union: the members of `result`.
     private var seen: Set<[UInt8]> = []
-    private var budget = SourceBudget()
+    private var budget: SourceBudget
+    /// The keys of the requests in flight.
+    private var reading: [[UInt8]] = []
+    /// Nil unless the reply lists a union.
+    private var replyBudget: ReplyBudget?
 
     private init(_ combining: Operator, _ output: Output, keys: [[UInt8]]) {
         self.combining = combining
         self.output = output
         self.keys = keys
+        budget = SourceBudget(keys: combining == .difference ? [] : keys)
     }
 
     private init(_ combining: Operator, listing arguments: any RequestArguments) {
         self.init(combining, .members, keys: arguments.arguments(from: 1))
+        if combining == .union { replyBudget = ReplyBudget(sizeMax: arguments.replySizeMax) }
     }
 
     private init(_ combining: Operator, storing arguments: any RequestArguments) {
@@ -164,6 +170,7 @@ struct SetAlgebra: MultiKeyCommand {
         case .storing: return .finished(.integer(Int64(result.count)))
         }
         let requests = try nextRequests()
+        reading = requests.map(\.key)
         return requests.isEmpty ? finish() : .requests(requests)
     }
 
@@ -199,10 +206,12 @@ struct SetAlgebra: MultiKeyCommand {
 
     private mutating func combine(_ replies: [Reply]) throws(CommandFailure) {
         if hasBase { return try narrow(by: replies) }
-        for reply in replies {
+        for (key, reply) in zip(reading, replies) {
             let members = reply.items.map(\.bulkBytes)
-            try budget.spend(bytes: Value.set(members).storedSize)
-            result += combining == .union ? members.filter { seen.insert($0).inserted } : members
+            try budget.spend(bytes: Value.set(members).storedSize, on: key)
+            let added = combining == .union ? members.filter { seen.insert($0).inserted } : members
+            try replyBudget?.spend(bytes: added.reduce(0) { $0 + $1.count }, values: added.count)
+            result += added
         }
         hasBase = combining != .union
     }

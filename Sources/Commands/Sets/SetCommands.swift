@@ -165,7 +165,7 @@ enum SetCommands {
     ) throws(CommandFailure) -> [[UInt8]] {
         let set = try input.set() ?? .empty
         return try picks.elements(
-            size: set.count, seed: input.seed, at: set.member(at:), bytes: \.count)
+            size: set.count, input, at: set.member(at:), bytes: \.count)
     }
 
     private static func scan(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {

@@ -20,10 +20,15 @@ struct PatternLookup: Sendable {
     private(set) var values: [[UInt8]?] = []
     /// The places in `values` of the requests in flight.
     private var awaited: [Int] = []
-    private var bytes = 0
+    /// The bytes of the keys and fields that were looked up.
+    private var lookupSize = 0
+    /// The bytes of `values` alone, and their limit.
+    private var size = 0
+    private let sizeMax: Int
     private var largest: Int?
 
-    init(_ patterns: [SortPattern], of elements: [[UInt8]]) {
+    init(_ patterns: [SortPattern], of elements: [[UInt8]], sizeMax: Int) {
+        self.sizeMax = sizeMax
         self.patterns = patterns
         self.elements = elements
     }
@@ -36,12 +41,17 @@ struct PatternLookup: Sendable {
         let total = elements.count * patterns.count
         for (place, reply) in zip(awaited, replies) {
             if case .bulk(let value) = reply { values[place] = value }
-            bytes += reply.bulkBytes.count
+            size += reply.bulkBytes.count
             largest = max(largest ?? 1, reply.bulkBytes.count)
         }
         awaited = []
         let requests = total <= Self.valueCountMax ? nextBatch(total: total) : []
-        guard total <= Self.valueCountMax, bytes <= Self.bytesMax else { throw Self.tooLarge }
+        guard total <= Self.valueCountMax, size + lookupSize <= Self.bytesMax else {
+            throw Self.tooLarge
+        }
+        guard size <= sizeMax else {
+            throw CommandFailure("ERR SORT exceeds maximum allowed size (\(sizeMax) bytes)")
+        }
         guard requests.isEmpty else { return .requests(requests) }
         return values.count < total ? .later : nil
     }
@@ -50,7 +60,10 @@ struct PatternLookup: Sendable {
         let keysMax = largest.map { min(Self.keysAtOnceMax, Self.bytesAtOnceMax / $0 + 1) }
         let end = min(total, values.count + Self.valuesAtOnceMax)
         var requests: [KeyRequest] = []
-        while values.count < end, requests.count < keysMax ?? Self.keysAtFirst {
+        let lookupEnd = lookupSize + Self.bytesAtOnceMax
+        while values.count < end, lookupSize < lookupEnd,
+            requests.count < keysMax ?? Self.keysAtFirst
+        {
             let element = elements[values.count / patterns.count]
             var value: [UInt8]?
             switch patterns[values.count % patterns.count] {
@@ -60,11 +73,11 @@ struct PatternLookup: Sendable {
                 let keySize = prefix.count + element.count + suffix.count
                 // No longer key can exist.
                 guard keySize <= KeyRequest.keySizeMax else { break }
-                bytes += keySize
+                lookupSize += keySize + read.payloadSize
                 awaited.append(values.count)
                 requests.append(KeyRequest(key: prefix + element + suffix, operation: read))
             }
-            bytes += value?.count ?? 0
+            size += value?.count ?? 0
             values.append(value)
         }
         return requests

@@ -3,6 +3,7 @@ internal import MartletRESP
 /// The arguments of `SORT`.
 struct SortOptions: Sendable {
     let source: [UInt8]
+    let replySizeMax: Int
     private(set) var destination: [UInt8]?
     private(set) var isDescending = false
     private(set) var isAlphabetic = false
@@ -16,6 +17,7 @@ struct SortOptions: Sendable {
 
     init(_ arguments: some RequestArguments, mayStore: Bool) throws(CommandFailure) {
         source = arguments.argument(1)
+        replySizeMax = arguments.replySizeMax
         for index in Self.indices(in: arguments, at: 0) {
             let option = arguments.keyword(index)
             guard index + Self.valueCount(of: option) < arguments.argumentCount else {

@@ -5,13 +5,16 @@ internal import MartletRESP
 struct SortPlan: MultiKeyCommand {
     private enum Stage: Sendable { case new, reading, weighing, sorting, fetching, storing }
 
+    /// Storing so many short elements takes about the default memory budget.
+    private static let storedCountMax = 1 << 20
+
     var isInScript = false
     private var options: SortOptions
     private var stage = Stage.new
     private var reader: ValueReader
     private var elements: [[UInt8]] = []
     /// The weights, and later the outputs.
-    private var lookup = PatternLookup([], of: [])
+    private var lookup = PatternLookup([], of: [], sizeMax: 0)
     /// The weights as numbers, unless the order is alphabetic.
     private var scores: [Double] = []
     private var sort = IncrementalSort(count: 0)
@@ -37,7 +40,7 @@ struct SortPlan: MultiKeyCommand {
         case .new, .reading:
             stage = .reading
             if let step = reader.next() { return step }
-            try begin(reader.values(in: replies)[0])
+            try begin(reader.value(in: replies[0]))
         case .weighing:
             let next = try lookup.advance(replies)
             if !options.isAlphabetic { try parseScores() }
@@ -46,7 +49,7 @@ struct SortPlan: MultiKeyCommand {
             stage = .sorting
         case .sorting:
             guard sort.advance(by: comparator) else { return .later }
-            fetch(sort.order[options.window(of: elements.count)].map { elements[$0] })
+            try fetch(sort.order[options.window(of: elements.count)].map { elements[$0] })
         case .fetching: return try lookup.advance(replies) ?? finish()
         case .storing: return .finished(.integer(Int64(lookup.values.count)))
         }
@@ -67,14 +70,26 @@ struct SortPlan: MultiKeyCommand {
         }
         guard options.sorts else {
             if isReversed { elements.reverse() }
-            return fetch(Array(elements[options.window(of: elements.count)]))
+            return try fetch(Array(elements[options.window(of: elements.count)]))
         }
-        lookup = PatternLookup([options.weights], of: elements)
+        // By default three replies are as much as `client-memory` lets one command hold.
+        let sizeMax = options.weights.readsKeys ? 3 * options.replySizeMax : .max
+        lookup = PatternLookup([options.weights], of: elements, sizeMax: sizeMax)
         stage = .weighing
     }
 
-    private mutating func fetch(_ selected: [[UInt8]]) {
-        lookup = PatternLookup(options.outputs, of: selected)
+    private mutating func fetch(_ selected: [[UInt8]]) throws(CommandFailure) {
+        var sizeMax = options.replySizeMax
+        if options.destination != nil {
+            // Patterns may multiply the source only up to what one command can carry.
+            let countMax = max(selected.count, Self.storedCountMax)
+            guard selected.count * options.outputs.count <= countMax else {
+                throw CommandFailure(
+                    "ERR SORT exceeds maximum allowed size (\(countMax) stored values)")
+            }
+            sizeMax = max(sizeMax, selected.reduce(0) { $0 + $1.count })
+        }
+        lookup = PatternLookup(options.outputs, of: selected, sizeMax: sizeMax)
         (elements, scores) = ([], [])
         stage = .fetching
     }

@@ -32,6 +32,8 @@ struct ScoreCombination: Sendable {
 
     let kind: Kind
     var aggregate = Aggregate.sum
+    /// Set if every member that is added will be in a reply.
+    var replyBudget: ReplyBudget?
     private var hasSource = false
     /// Every member that has been in the result; nil once it has been removed.
     private var slots: [ScoredMember?] = []
@@ -73,6 +75,7 @@ struct ScoreCombination: Sendable {
                 slots[slot]?.score = aggregate.combine(old, score)
                 continue
             }
+            try replyBudget?.spend(bytes: other.member.count)
             size += other.member.count + Self.memberOverhead
             guard size <= Object.payloadSizeMax else {
                 throw CommandFailure(

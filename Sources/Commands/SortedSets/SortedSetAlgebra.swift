@@ -89,8 +89,8 @@ struct SortedSetAlgebra: MultiKeyCommand {
     private var stage = Stage.new
     private var reader = ValueReader([])
     /// The sources that are still to be read, in their order.
-    private var unread: ArraySlice<(weight: Double, size: Int)> = []
-    private var budget = SourceBudget()
+    private var unread: ArraySlice<(key: [UInt8], weight: Double, size: Int)> = []
+    private var budget: SourceBudget
     private var combination: ScoreCombination
     private var result: [ScoredMember] = []
     private var sort = IncrementalSort(count: 0)
@@ -124,7 +124,11 @@ struct SortedSetAlgebra: MultiKeyCommand {
         sources = (first..<first + count).map { arguments.argument($0) }
         destination = output == .stored ? arguments.argument(1) : nil
         weights = [Double](repeating: 1, count: count)
+        budget = SourceBudget(keys: kind == .difference ? [] : sources)
         combination = ScoreCombination(kind)
+        if kind == .union, output == .members {
+            combination.replyBudget = ReplyBudget(sizeMax: arguments.replySizeMax)
+        }
         do {
             try readOptions(arguments, from: first + count)
         } catch {
@@ -171,9 +175,10 @@ struct SortedSetAlgebra: MultiKeyCommand {
                 try schedule(
                     sizes: replies.map { if case .integer(let size) = $0 { Int(size) } else { 0 } })
             case .reading:
-                for value in try reader.values(in: replies) {
-                    try budget.spend(bytes: value?.storedSize ?? 0)
-                    try combination.add(value, weight: unread.removeFirst().weight)
+                for reply in replies where !combination.staysEmpty {
+                    let (source, value) = (unread.removeFirst(), try reader.value(in: reply))
+                    try budget.spend(bytes: value?.storedSize ?? 0, on: source.key)
+                    try combination.add(value, weight: source.weight)
                 }
             case .sorting: return sortResult()
             case .storing(let count): return .finished(.integer(Int64(count)))
@@ -204,7 +209,7 @@ struct SortedSetAlgebra: MultiKeyCommand {
         if combination.kind != .union, sizes[order[0]] == 0 { order = [] }
         order.removeAll { sizes[$0] == 0 }
         reader = ValueReader(order.map { sources[$0] })
-        unread = order.map { (weight: weights[$0], size: sizes[$0]) }[...]
+        unread = order.map { (key: sources[$0], weight: weights[$0], size: sizes[$0]) }[...]
         stage = .reading
     }
 

@@ -138,7 +138,9 @@ enum SortedSetCommands {
             let set = try input.sortedSet() ?? .empty
             let taken = min(count ?? 1, set.count)
             try input.checkReply(elements: taken)
-            var members = set.members(in: highest ? set.count - taken..<set.count : 0..<taken)
+            let ranks = highest ? set.count - taken..<set.count : 0..<taken
+            try input.checkReply(bytes: set.size(of: ranks))
+            var members = set.members(in: ranks)
             if highest { members.reverse() }
             // Without a count the pair is flat in RESP3 too.
             let items = members.flatMap(\.replyItems)
@@ -152,7 +154,7 @@ enum SortedSetCommands {
         -> KeyOperation
     {
         let picks = try RandomPicks(arguments, option: "withscores")
-        return KeyOperation(.read, workload: picks?.workload ?? .constant) {
+        return KeyOperation(.read, workload: picks?.workload ?? .readsElements(1)) {
             input throws(CommandFailure) in
             let set = try input.sortedSet() ?? .empty
             var random = input.makeRandom()
@@ -161,7 +163,7 @@ enum SortedSetCommands {
                 return Outcome(rank.map { .bulk(set.member(at: $0).member) } ?? .null)
             }
             let members = try picks.elements(
-                size: set.count, seed: random.next(), at: set.member(at:), bytes: \.member.count)
+                size: set.count, input, at: set.member(at:), bytes: \.member.count)
             return Outcome(Reply(members, withScores: picks.hasOption))
         }
     }
@@ -172,7 +174,7 @@ enum SortedSetCommands {
             let set = try input.sortedSet() ?? .empty
             // As in Redis, a set that fits one page comes in order.
             let page = { (cursor: UInt64, count: Int) in
-                cursor == 0 && count >= set.count
+                cursor == 0 && count >= set.count && input.size <= input.replySizeMax
                     ? ElementPage(elements: set.members(in: 0..<set.count), cursor: 0)
                     : set.scan(from: cursor, count: count)
             }

@@ -102,6 +102,7 @@ enum SortedSetRangeCommands {
                 if !isForStore, set.count > 1024 {
                     try input.checkReply(elements: query.ranks(in: set).count)
                 }
+                if !isForStore { try input.checkReply(bytes: set.size(of: query.ranks(in: set))) }
                 let members = query.members(of: set)
                 return Outcome(Reply(members, withScores: query.withScores || isForStore))
             }

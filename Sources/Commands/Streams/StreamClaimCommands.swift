@@ -74,12 +74,13 @@ enum StreamClaimCommands {
         let group: StreamGroupView
         let consumer: [UInt8]
         let options: Options
+        var budget: ReplyBudget
         var edits = StreamEdits()
         var replies: [Reply] = []
         /// An entry that is named many times is copied only once.
         var repliesByID: [StreamID: [Reply]] = [:]
 
-        mutating func take(_ old: PendingEntry) -> PendingEntry {
+        mutating func take(_ old: PendingEntry) throws(CommandFailure) -> PendingEntry {
             let count = options.deliveryCount ?? old.deliveryCount &+ (options.returnsIDs ? 0 : 1)
             let new = PendingEntry(
                 id: old.id, consumer: consumer, deliveredMs: options.deliveredMs,
@@ -89,6 +90,7 @@ enum StreamClaimCommands {
             let shown =
                 options.returnsIDs
                 ? [id.reply] : repliesByID[id] ?? stream.entries(withID: id).map(\.reply)
+            try budget.spend(on: shown)
             repliesByID[id] = shown
             replies += shown
             return new
@@ -111,7 +113,8 @@ enum StreamClaimCommands {
             try input.checkReply(elements: options.ids.count)
             try group.checkPending(count: options.ids.count, consumer: arguments.argument(3))
             var claims = Claims(
-                stream: stream, group: group, consumer: arguments.argument(3), options: options)
+                stream: stream, group: group, consumer: arguments.argument(3), options: options,
+                budget: input.makeReplyBudget())
             if options.lastID > group.state.lastDeliveredID {
                 var state = group.state
                 state.lastDeliveredID = options.lastID
@@ -121,14 +124,18 @@ enum StreamClaimCommands {
             var taken: [StreamID: PendingEntry] = [:]
             for id in options.ids {
                 let old = taken[id] ?? group.pendingEntry(id)
+                // Each repetition of the ID copies the name of its current consumer.
+                if let old {
+                    try group.checkPending(count: options.ids.count, consumer: old.consumer)
+                }
                 if !stream.contains(id) {
                     if old != nil { claims.edits.removePending(id, from: group) }
                 } else if let old {
                     guard input.idleMs(since: old.deliveredMs) >= idleMsMin else { continue }
-                    taken[id] = claims.take(old)
+                    taken[id] = try claims.take(old)
                 } else if options.isForced {
                     let new = PendingEntry(id: id, consumer: [], deliveredMs: 0, deliveryCount: 1)
-                    taken[id] = claims.take(new)
+                    taken[id] = try claims.take(new)
                 }
             }
             return Outcome(.array(claims.replies), claims.finish(nowMs: input.nowMs))
@@ -163,14 +170,15 @@ enum StreamClaimCommands {
             var options = Options(nowMs: input.nowMs)
             options.returnsIDs = returnsIDs
             var claims = Claims(
-                stream: stream, group: group, consumer: arguments.argument(3), options: options)
+                stream: stream, group: group, consumer: arguments.argument(3), options: options,
+                budget: input.makeReplyBudget())
             let attemptsMax = count * attemptsPerEntry
             var rest = group.pending(from: start, countMax: attemptsMax + 1)[...]
             var (deleted, left) = ([Reply](), count)
             while left > 0, rest.startIndex < attemptsMax, let entry = rest.popFirst() {
                 if stream.contains(entry.id) {
                     guard input.idleMs(since: entry.deliveredMs) >= idleMsMin else { continue }
-                    _ = claims.take(entry)
+                    _ = try claims.take(entry)
                 } else {
                     claims.edits.removePending(entry.id, from: group)
                     deleted.append(entry.id.reply)

@@ -88,7 +88,7 @@ enum StreamInfoCommands {
                 return $0 + consumers + min(2 * pending, min(count, pending) * (1 + consumers))
             })
         fields += [
-            ("entries", .array(stream.entries(in: indices).map(\.reply))),
+            ("entries", .array(try input.entries(of: stream, in: indices).map(\.reply))),
             ("groups", .array(groups.map { details(of: $0, counters, countMax: count) })),
         ]
         return .fields(fields)

@@ -37,6 +37,9 @@ extension EvaluationInput {
         -> [StreamEntry]
     {
         try checkReply(elements: indices.count)
+        var budget = makeReplyBudget()
+        let extent = stream.extent(of: indices)
+        try budget.spend(bytes: extent.bytes, values: extent.values)
         return stream.entries(in: indices)
     }
 }

@@ -12,10 +12,16 @@ struct StreamRead: BlockingCommand {
     private var tried: [Int]
     private var stage = Stage.idle
     private var isRetry = false
+    /// The replies of the first of `tried`.
+    private var gathered: [Reply] = []
+    private let replySizeMax: Int
+    private var budget: ReplyBudget
 
     init(_ arguments: any RequestArguments, hasGroup: Bool) throws(CommandFailure) {
         options = try StreamReadOptions(arguments, hasGroup: hasGroup)
         tried = Array(options.sources.indices)
+        replySizeMax = arguments.replySizeMax
+        budget = ReplyBudget(sizeMax: replySizeMax)
         if options.timeoutMs != nil { try BlockingWait.check(keyCount: tried.count) }
     }
 
@@ -53,6 +59,7 @@ struct StreamRead: BlockingCommand {
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch exchange(&stage, with: .idle) {
         case .idle:
+            (gathered, budget) = ([], ReplyBudget(sizeMax: replySizeMax))
             guard let group = options.member?.group, tried.count > 1, !isRetry else {
                 return read()
             }
@@ -61,14 +68,29 @@ struct StreamRead: BlockingCommand {
             let check = Operation("martlet.xcheck", arguments: [group])
             return .each(tried.map { options.sources[$0].key }, check)
         case .checking: return firstFailure(among: replies).map { .finished($0) } ?? read()
-        case .reading: return .finished(finish(replies))
+        case .reading:
+            do throws(CommandFailure) {
+                if tried.count > 1 { try budget.spend(on: replies) }
+            } catch {
+                // What a group has delivered stays pending.
+                guard options.member != nil else { return .finished(.error(error.text)) }
+                return .finished(ReplyBudget.error(sizeMax: replySizeMax, .partlyDone))
+            }
+            gathered += replies
+            guard gathered.count == tried.count else { return read() }
+            return .finished(finish(exchange(&gathered, with: [])))
         }
     }
 
+    /// Reads up to the next repeated key, so that the budget is checked between its copies.
     private mutating func read() -> MultiKeyPlan.Step {
         stage = .reading
         let count = [UInt8](decimal: options.countMax)
-        let requests = tried.map { options.sources[$0] }.map { source in
+        var seen: Set<[UInt8]> = []
+        let batch = tried[gathered.count...].prefix {
+            seen.insert(options.sources[$0].key).inserted
+        }
+        let requests = batch.map { options.sources[$0] }.map { source in
             let id = Array((source.after?.description ?? (options.member == nil ? "$" : ">")).utf8)
             let mode = Array((options.awaitsAck ? "ACK" : "NOACK").utf8)
             let operation =

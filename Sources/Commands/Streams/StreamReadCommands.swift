@@ -111,13 +111,16 @@ private struct Delivery {
         try input.checkReply(elements: min(countMax, group.pendingCount(of: consumer)))
         let found = id.successor.map { group.pending(of: consumer, from: $0, countMax: countMax) }
         var (replies, edits) = ([Reply](), visit)
+        var budget = input.makeReplyBudget()
         for old in found ?? [] {
             let entries = stream.entries(withID: old.id)
             guard !entries.isEmpty else {
                 replies.append(.array([old.id.reply, .nullArray]))
                 continue
             }
-            replies += entries.map(\.reply)
+            let shown = entries.map(\.reply)
+            try budget.spend(on: shown)
+            replies += shown
             edits.set(pending(old.id, deliveryCount: old.deliveryCount &+ 1), in: group)
         }
         return Outcome(.array(replies), edits.mutation)

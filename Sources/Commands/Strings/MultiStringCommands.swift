@@ -40,13 +40,22 @@ enum MultiStringCommands {
 private struct MultiGet: MultiKeyCommand {
     private var keys: KeyBatches
     private var values: [Reply] = []
+    private var budget: ReplyBudget
 
-    init(_ arguments: any RequestArguments) { keys = KeyBatches(arguments, from: 1) }
+    init(_ arguments: any RequestArguments) {
+        keys = KeyBatches(arguments, from: 1)
+        budget = ReplyBudget(sizeMax: arguments.replySizeMax)
+    }
 
     var runsAlone: Bool { false }
     var wrongTypeReply: Reply? { .null }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        do {
+            try budget.spend(on: replies)
+        } catch {
+            return .finished(.error(error.text))
+        }
         values += replies
         if let batch = keys.next() { return .each(batch, .get) }
         defer { values = [] }

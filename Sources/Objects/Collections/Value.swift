@@ -9,6 +9,9 @@ public enum Value: Sendable, Equatable {
     case sortedSet([ScoredMember])
     case list([[UInt8]])
     case stream(StreamValue)
+
+    /// What an element counts towards `storedSize` besides its bytes.
+    public static let elementOverhead = CellTable.entryOverhead
 }
 
 /// One field of a hash.

@@ -4,7 +4,7 @@ internal import MartletEssentials
 public struct StreamView: Sendable {
     let table: CellTable
     /// Of the entries among the cells.
-    private let ranks: Range<Int>
+    let ranks: Range<Int>
 
     /// Stands in for an absent key.
     public static let empty = StreamView(table: CellTable(.stream))

@@ -58,6 +58,14 @@ extension ClientSession {
     /// that all loops share.
     static let memoryGranularity = 4 << 10
 
+    /// The most that one stage of a plan may read. It gets an error before its client is evicted,
+    /// which would not stop a transaction.
+    var stageBytesMax: Int {
+        max(
+            desk.configuration.clientMemoryBytesMax / 4 * 3, desk.configuration.clientOutputBytesMax
+        )
+    }
+
     var heldBytes: Int { info.inputBytes + info.outputBytes }
 
     /// Records what this client's buffers take, and evicts clients if all together take too much.

@@ -21,7 +21,7 @@ extension ClientSession {
         guard let (command, progress) = pending.plan(with: sequence) else {
             return completeOrphanedPart(sequence, reply)
         }
-        let bytes = pending.noteReply(reply, sequence, for: progress)
+        let bytes = pending.noteReply(reply, sequence, for: progress, sizeMax: stageBytesMax)
         if progress.missing == 0 {
             advance(progress, command, progress.endStage())
         } else if bytes > SessionOutput.batchBytesMax {
@@ -52,7 +52,7 @@ extension ClientSession {
             mayHaveMore = !ready.isLast
             let durationNs = desk.loop.now.monotonicNs &- ready.startedNs
             let isPart = transaction.execution != nil
-            write(ready.reply, ns: durationNs)
+            write(oversizeError(for: ready) ?? ready.reply, ns: durationNs)
             if case .error(let text) = ready.reply {
                 audit(failure: text, of: ready.command, ready.words)
             }
@@ -65,6 +65,21 @@ extension ClientSession {
             }
         }
         if !state.isOpen, pending.isEmpty { finish() }
+    }
+
+    /// A reply can hold one string many times, and so be far larger once it is encoded.
+    @inline(__always)
+    private func oversizeError(for ready: PendingReplies.Ready) -> Reply? {
+        switch ready.reply {
+        case .array, .map, .set, .push, .pairs, .keyed:
+            let sizeMax = input.parser.replySizeMax
+            guard ready.reply.extent.bytes > sizeMax else { return nil }
+            return ReplyBudget.error(
+                sizeMax: sizeMax, ready.command?.isReadOnly == true ? .notDone : .done)
+        case .simple, .error, .integer, .bulk, .null, .nullArray, .double, .boolean, .bigNumber,
+            .verbatim, .decimal:
+            return nil
+        }
     }
 
     private func write(_ reply: Reply, ns: UInt64) {

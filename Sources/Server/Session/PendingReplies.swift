@@ -19,28 +19,33 @@ struct PendingReplies {
 
     /// A command on several keys: the requests of its present stage.
     final class PlanProgress {
+        /// Shorter replies are kept in any case: they may be errors or statuses.
+        private static let droppedSizeMin = 1024
+
         var plan: MultiKeyPlan
         private(set) var replies: [Reply] = []
         private(set) var missing = 0
         private(set) var firstSequence: UInt32 = 0
         /// What the replies of all stages so far take.
         fileprivate(set) var bytes = 0
-        /// The requests of this stage, until all are begun, and how many are.
+        /// The requests of this stage, and how many are begun.
         private var requests: [KeyRequest] = []
         private var begun = 0
+        /// What the replies of this stage take.
+        private var stageBytes = 0
         /// Whether it is to go on in a later pass.
         var isWaiting = false
 
         init(_ plan: MultiKeyPlan) { self.plan = plan }
 
-        var hasUnbegun: Bool { !requests.isEmpty }
+        var hasUnbegun: Bool { begun < requests.count }
 
         func beginStage(_ requests: [KeyRequest], firstSequence: UInt32) {
             replies = [Reply](repeating: .null, count: requests.count)
             missing = requests.count
             self.firstSequence = firstSequence
             self.requests = requests
-            begun = 0
+            (begun, stageBytes) = (0, 0)
         }
 
         /// The next request to be handed over; nil when all are, or so many are not answered yet.
@@ -50,19 +55,30 @@ struct PendingReplies {
             }
             let next = (requests[begun], firstSequence &+ UInt32(truncatingIfNeeded: begun))
             begun += 1
-            if begun == requests.count { requests = [] }
             return next
         }
 
-        /// Takes the reply to one of them.
-        func noteReply(_ reply: Reply, _ sequence: UInt32) {
-            replies[Int(sequence &- firstSequence)] = reply
+        /// Takes the reply to one of them, and returns the bytes that it keeps.
+        ///
+        /// - Parameter sizeMax: of the stage's replies. An error replaces a read's reply beyond it.
+        @discardableResult
+        func noteReply(_ reply: Reply, _ sequence: UInt32, sizeMax: Int = .max) -> Int {
+            let index = Int(sequence &- firstSequence)
+            var (reply, size) = (reply, reply.memorySize)
+            if stageBytes + size > sizeMax, size >= Self.droppedSizeMin, requests.count > 1,
+                let error = requests[index].operation.substitute(for: reply, sizeMax: sizeMax)
+            {
+                (reply, size) = (error, error.memorySize)
+            }
+            replies[index] = reply
+            stageBytes += size
             missing -= 1
+            return size
         }
 
         /// Takes all replies of the stage out.
         func endStage() -> [Reply] {
-            defer { replies = [] }
+            defer { (replies, requests) = ([], []) }
             return replies
         }
     }
@@ -148,9 +164,10 @@ struct PendingReplies {
     }
 
     /// Takes one reply to a request of a plan, and returns its bytes.
-    mutating func noteReply(_ reply: Reply, _ sequence: UInt32, for progress: PlanProgress) -> Int {
-        let size = reply.memorySize
-        progress.noteReply(reply, sequence)
+    mutating func noteReply(
+        _ reply: Reply, _ sequence: UInt32, for progress: PlanProgress, sizeMax: Int
+    ) -> Int {
+        let size = progress.noteReply(reply, sequence, sizeMax: sizeMax)
         progress.bytes += size
         bytes += size
         return size

@@ -19,7 +19,13 @@ struct SessionInput {
         var limits = RequestLimits()
         limits.argumentSizeMax = configuration.valueBytesMax + KeyRequest.keySizeMax
         limits.commandSizeMax = configuration.commandBytesMax
+        limits.replySizeMax = configuration.replyBytesMax
         limits.isRestricted = !isAuthenticated
         parser.limits = limits
     }
+}
+
+extension Configuration {
+    /// The most bytes that the strings of one reply may have.
+    var replyBytesMax: Int { max(clientOutputBytesMax, RequestLimits.replySizeMaxFloor) }
 }

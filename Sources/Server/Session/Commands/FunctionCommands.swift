@@ -109,15 +109,16 @@ struct FunctionCommands: CommandHandler {
             return answer(.error("ERR Wrong restore policy given, value should be \(choices)"))
         }
         do throws(DumpPayload.Failure) {
-            let codes = try FunctionPayload.decode(arguments[2], sizeMax: FunctionCatalog.sizeMax)
-            guard codes.count <= FunctionCatalog.librariesMax else { throw .tooLarge }
+            let codes = try FunctionPayload.decode(
+                arguments[2], sizeMax: FunctionCatalog.sizeMax,
+                countMax: FunctionCatalog.librariesMax)
             restore(codes[...], after: [], policy, session.deferReply(bytes: arguments[2].count))
         } catch {
             switch error {
             case .versionOrChecksum:
                 answer(.error("ERR DUMP payload version or checksum are wrong"))
             case .badFormat, .unsupported: answer(.error("ERR given type is not a function"))
-            case .tooLarge: answer(FunctionCatalog.full.reply)
+            case .tooLarge, .elementTooLarge, .expandsTooFar: answer(FunctionCatalog.full.reply)
             }
         }
     }
@@ -134,6 +135,9 @@ struct FunctionCommands: CommandHandler {
         }
         do throws(ScriptFailure) {
             let all = loaded + [try desk.scripts.load(library: code)]
+            guard all.reduce(0, { $0 + $1.size }) <= FunctionCatalog.sizeMax else {
+                throw FunctionCatalog.full
+            }
             desk.loop.after(ms: 1) { restore(codes.dropFirst(), after: all, policy, sequence) }
         } catch {
             complete(sequence, error.reply)

@@ -6,8 +6,9 @@ struct Subscription: Hashable, Sendable {
     let kind: ChannelSpec.Kind
     let name: [UInt8]
 
-    /// About the memory that it takes in the session, its loop and the node.
-    var size: Int { name.count + 256 }
+    /// About the memory that it takes in the session, its loop and the node. A parsed pattern
+    /// is much larger than its text.
+    var size: Int { name.count * (kind == .pattern ? 32 : 1) + 256 }
 
     /// What a subscriber is sent.
     func push(of message: ChannelMessage) -> Reply {

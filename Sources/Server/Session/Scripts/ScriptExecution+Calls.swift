@@ -11,7 +11,7 @@ extension ScriptExecution {
     private static let notAllowed = Reply.error("ERR This Redis command is not allowed from script")
 
     func effect(of words: [[UInt8]]) -> Effect {
-        let arguments = ArgumentList(words)
+        let arguments = ArgumentList(words, replySizeMax: session.input.parser.replySizeMax)
         guard let spec = CommandUse(in: arguments)?.spec else {
             // An unknown subcommand of these is one of Redis' administrative ones.
             let isAdministrative = ["cluster", "config"].contains(arguments.keyword(0))
@@ -47,6 +47,12 @@ extension ScriptExecution {
         // The options of `DCALL` apply to a whole transaction or not at all.
         guard !spec.flags.contains(.noscript), spec.id != .dynamoCall else {
             return Self.notAllowed
+        }
+        // A message has its own errors.
+        if !spec.id.publishes,
+            let refusal = session.input.parser.limits.refusal(of: arguments.values)
+        {
+            return refusal
         }
         if !session.user.isUnrestricted || spec.channels != nil,
             let denial = session.user.denial(of: arguments)

@@ -1,0 +1,60 @@
+public import MartletRESP
+
+/// Bounds a reply before or while it is built. A request can repeat a key, a field or a pattern,
+/// so neither its own size nor that of the stored value is a bound.
+public struct ReplyBudget: Sendable {
+    /// One value is allowed for so many bytes: about four million by default.
+    private static let bytesPerValue = 16
+
+    /// An element of this size is copied only once, however often a reply repeats it.
+    static let sharedSizeMin = 1024
+
+    private let sizeMax: Int
+    private var bytes = 0
+    private var values = 0
+
+    init(sizeMax: Int) { self.sizeMax = sizeMax }
+
+    /// The error that stands in for a reply that is too large.
+    public static func error(sizeMax: Int, _ outcome: ErrorOutcome) -> Reply {
+        let failure = CommandFailure.replyTooLarge(sizeMax: sizeMax)
+        guard outcome != .notDone else { return .error(failure.text) }
+        return .error("ERR", outcome, ErrorLine(failure.text).message)
+    }
+
+    mutating func spend(bytes size: Int, values count: Int = 1) throws(CommandFailure) {
+        bytes += size
+        values += count
+        guard bytes <= sizeMax else { throw .replyTooLarge(sizeMax: sizeMax) }
+        guard values <= sizeMax / Self.bytesPerValue else {
+            throw CommandFailure(
+                "ERR reply exceeds maximum allowed size (\(sizeMax / Self.bytesPerValue) values)")
+        }
+    }
+
+    mutating func spend(on replies: [Reply]) throws(CommandFailure) {
+        let extent = Reply.array(replies).extent
+        try spend(bytes: extent.bytes, values: extent.values)
+    }
+}
+
+extension CommandFailure {
+    static func replyTooLarge(sizeMax: Int) -> CommandFailure {
+        CommandFailure("ERR reply exceeds maximum allowed size (\(sizeMax) bytes)")
+    }
+}
+
+extension Operation {
+    /// What a plan gets instead of `reply` if there is no memory to keep that; nil if the plan
+    /// needs it to finish a write.
+    public func substitute(for reply: Reply, sizeMax: Int) -> Reply? {
+        guard let step = transactionStep else {
+            return kind == .read ? ReplyBudget.error(sizeMax: sizeMax, .notDone) : nil
+        }
+        guard case .run(let inner, let command) = step.kind, case .array(let parts) = reply,
+            parts.count == 2
+        else { return nil }
+        if command == "exec" { return .array([CommandList.repliesTooLarge, parts[1]]) }
+        return inner.substitute(for: parts[0], sizeMax: sizeMax).map { .array([$0, parts[1]]) }
+    }
+}
