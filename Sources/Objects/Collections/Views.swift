@@ -248,7 +248,7 @@ extension CellTable {
         let cursor = ElementCursor(cursor)
         let start = cells.count(below: cursor.firstHash)
         guard start < cells.count else { return ElementPage(elements: [], cursor: 0) }
-        let size = min(max(count, 1), cells.count - start)
+        let size = pageCount(of: (start..<cells.count).prefix(max(count, 1)))
         let last = ElementCursor.lastHash(sharingCursorWith: cells[start + size - 1].key)
         let end = cells.count(upTo: last)
         return ElementPage(
