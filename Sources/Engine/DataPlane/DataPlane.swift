@@ -95,7 +95,9 @@ public struct DataPlane: Sendable {
         case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
         case .limitsChanged(let driftMsMax, let valueSizeMax):
             context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
-        case .collectionLimitChanged(let sizeMax): context.settings.collectionSizeMax = sizeMax
+        case .collectionLimitChanged(let sizeMax, let replySizeMax):
+            context.settings.collectionSizeMax = sizeMax
+            context.settings.replySizeMax = replySizeMax
         case .feedChanged(let interest): follow(interest)
         case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)

@@ -52,7 +52,7 @@ public enum ShardEvent: Sendable {
     /// This node's wall clock has entered or left the allowed drift.
     case clockJudged(ClockJudgement)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
-    case collectionLimitChanged(sizeMax: Int)
+    case collectionLimitChanged(sizeMax: Int, replySizeMax: Int)
     /// What `keyChanged` is to report from now on.
     case feedChanged(FeedInterest)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most

@@ -25,6 +25,8 @@ public struct ShardSettings: Sendable {
     public var valueSizeMax: Int
     /// The same for a collection, where each element counts its length plus about 128.
     public var collectionSizeMax = 320 << 20
+    /// The most bytes that the strings of one reply may have.
+    public var replySizeMax = 64 << 20
     /// A collection with more cells gets a record for each.
     package var inlineCellsMax = 32
     /// Actor epochs from before this, in ms, are not continued.

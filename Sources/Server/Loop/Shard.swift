@@ -126,7 +126,10 @@ final class Shard {
             .limitsChanged(
                 driftMsMax: UInt64(configuration.clockDriftMsMax),
                 valueSizeMax: configuration.valueBytesMax))
-        apply(.collectionLimitChanged(sizeMax: configuration.collectionBytesMax))
+        apply(
+            .collectionLimitChanged(
+                sizeMax: configuration.collectionBytesMax, replySizeMax: configuration.replyBytesMax
+            ))
         control?.configure(configuration)
         apply(
             .hintLimitsChanged(

@@ -222,6 +222,7 @@ public final class Node {
             epochCeilingMs: past.ceiling.currentMs, epochsUsedMs: past.epochsUsedMs)
         settings.stampsUsedMs = stampsUsedMs
         settings.collectionSizeMax = configuration.collectionBytesMax
+        settings.replySizeMax = configuration.replyBytesMax
         settings.mode = configuration.consistencyMode
         settings.shards = services.shardCount
         settings.treeScaleMax = treeScaleMax

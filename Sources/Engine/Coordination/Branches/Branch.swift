@@ -22,9 +22,13 @@ struct Branch: Sendable {
     var needs = WriteNeeds(.deletion, isPartial: true)
     /// The keyspace notifications of its writes, for its commit.
     var events: [KeyEvent] = []
+    /// What the replies to the commands of a `MULTI` block have taken.
+    var repliedBytes = 0
 
     /// A script can write one key any number of times. Later events are dropped.
     static let eventsMax = 1 << 14
+    /// Shorter replies are left to the driver, which may still have room for them.
+    static let countedReplySizeMin = 1024
 
     var key: ObjectKey { staged.entry.key }
     var hasWrites: Bool { staged.lastDot != nil }

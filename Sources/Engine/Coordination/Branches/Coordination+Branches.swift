@@ -119,6 +119,14 @@ extension Coordination {
         _ request: Request, partOf command: String, on branch: inout Branch,
         _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
+        // A block's commands arrive in batches, so the driver's check of the limit comes too late.
+        let isInBlock = command == "exec"
+        if isInBlock, branch.repliedBytes > CommandList.repliesBytesMax,
+            request.operation.kind == .read,
+            request.operation.workload(onValueOf: 1) > 0
+        {
+            return .array([CommandList.repliesTooLarge, .integer(branch.hasWrites ? 1 : 0)])
+        }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: branch.nowMs)
         var (plain, needsReserve) = (request, false)
@@ -130,7 +138,7 @@ extension Coordination {
                 request, onLarge: &branch.staged.entry, as: nil, &context)
         }
         context.now = now
-        let result: Reply
+        var result: Reply
         switch evaluation {
         case .reply(let reply, let isFound):
             // The transaction fails as a whole, and not this command.
@@ -149,6 +157,12 @@ extension Coordination {
             }
             result = reply
         case .write: fatalError("the operation may not run in a transaction")
+        }
+        if isInBlock, case let size = result.memorySize, size >= Branch.countedReplySizeMin {
+            branch.repliedBytes += size
+            if branch.repliedBytes > CommandList.repliesBytesMax {
+                result = CommandList.repliesTooLarge
+            }
         }
         var parts = [result, .integer(branch.hasWrites ? 1 : 0)]
         if request.usesReserve {

@@ -39,6 +39,10 @@ enum Evaluator {
             if entry.size >= context.work.bounds.sizeMin, request.operation.kind == .read {
                 context.work.spend(request.operation.workload(onValueOf: Int(entry.size)))
             }
+            // A reply can repeat the elements of a small collection.
+            if entry.object.needsCollections {
+                return evaluate(request, onLarge: &entry, as: shown, &context)
+            }
             return evaluate(request, on: &entry, as: shown, &context)
         }
     }

@@ -12,10 +12,12 @@ extension Evaluator {
     {
         // The counters tell apart the commands of one pass, which share the time.
         let count = context.counters.reads &+ context.counters.writes
-        return EvaluationInput(
+        var input = EvaluationInput(
             object, nowMs: context.now.wallMs, valueSizeMax: context.settings.valueSizeMax,
             collectionSizeMax: context.settings.collectionSizeMax,
             randomSeed: context.now.monotonicNs ^ count << 40)
+        input.replySizeMax = context.settings.replySizeMax
+        return input
     }
 
     /// What a command costs on a large collection is known only afterwards, mostly by its reply.
