@@ -42,6 +42,7 @@ final class PeerConnection: StreamHandler {
     private let services: any PeerServices
     private var state = State.awaitingHello
     private let output: PeerOutput
+    private var reads = ForwardedReads()
     private var stream: TCPStream?
     /// Which run of which member the other side is.
     private var run: (id: UniqueID, life: UInt64)?
@@ -117,6 +118,8 @@ final class PeerConnection: StreamHandler {
         if queuedBytes > 2 * PeerOutput.answerBytesMax, case .differs(let id, _) = message {
             // One read may hold a thousand checks, each of them answered by a large object.
             output.append(.refused(id: id, .overloaded))
+        } else if queuedBytes > 3 * PeerOutput.answerBytesMax {
+            output.append(reads.rejection(replacing: message) ?? message)
         } else {
             output.append(message)
         }
@@ -342,6 +345,7 @@ final class PeerConnection: StreamHandler {
                 if case .control(let bytes) = message {
                     takeControl(bytes, from: node)
                 } else if let node {
+                    reads.note(message)
                     host.route(message, from: node, link: id, messages.header)
                 } else {
                     return drop("a joining node sent a message that only members may send")
