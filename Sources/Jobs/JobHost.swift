@@ -13,6 +13,8 @@ public protocol JobHost: AnyObject {
     var topology: Topology { get }
     var rules: ConsistencyRules { get }
     var now: Now { get }
+    /// The setting `value-max`.
+    var valueSizeMax: Int { get }
     /// Whether the topology is known to be current.
     var isEpochConfirmed: Bool { get }
     func canReach(_ node: NodeNumber) -> Bool

@@ -144,6 +144,9 @@ final class LuaRun {
             return .reply(.error("ERR only the map function may call commands"))
         }
         let (row, arguments) = (rows[fetched - 1], ArgumentList(words))
+        var limits = RequestLimits()
+        limits.argumentSizeMax = host.valueSizeMax + KeyRequest.keySizeMax
+        if let refusal = limits.refusal(of: words) { return .reply(refusal) }
         let invocation = Invocation.interpret(ofScript: arguments)
         if case .failure(let error) = invocation { return .reply(error) }
         guard case .key(let request) = invocation, request.key == row.key.bytes,
@@ -162,7 +165,7 @@ final class LuaRun {
         // The key must not expire between its selection and its reads.
         let nowMs = min(host.now.wallMs, (row.facts.expiryMs ?? .max) - 1)
         let input = EvaluationInput(
-            object, nowMs: nowMs, valueSizeMax: EvaluationInput.valueSizeMaxOfRedis,
+            object, nowMs: nowMs, valueSizeMax: host.valueSizeMax,
             collectionSizeMax: Object.payloadSizeMax, randomSeed: startNs &+ UInt64(fetched))
         return .reply(request.operation.evaluate(input).reply)
     }

@@ -28,6 +28,7 @@ final class NodeJobs: JobHost {
     }
 
     var number: NodeNumber { cluster[place.node].number }
+    var valueSizeMax: Int { EvaluationInput.valueSizeMaxOfRedis }
     var topology: Topology { process.shards[0].topology }
     var rules: ConsistencyRules { process.shards[0].rules }
     var now: Now { cluster.now(place.node) }

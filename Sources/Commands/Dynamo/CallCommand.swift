@@ -19,7 +19,8 @@ enum CallCommand {
         var command: CommandID?
         var plan: MultiKeyPlan
         switch Invocation.interpret(
-            ArgumentList(inner), CommandTable.clientIndex, command: &command)
+            ArgumentList(inner, replySizeMax: arguments.replySizeMax), CommandTable.clientIndex,
+            command: &command)
         {
         case .failure(let reply): return .failure(reply)
         case .session: throw unfit

@@ -15,6 +15,7 @@ internal import Synchronization
 /// Gives a `JobBoard` its I/O. Only the first loop's is used. Confined to its shard.
 final class ShardJobs: JobHost {
     private unowned let shard: Shard
+    private let heaps = RunningScript.Heaps()
     private(set) lazy var board = JobBoard(self)
 
     init(_ shard: Shard) { self.shard = shard }
@@ -23,6 +24,7 @@ final class ShardJobs: JobHost {
     var topology: Topology { shard.topology }
     var rules: ConsistencyRules { shard.rules }
     var now: Now { shard.now }
+    var valueSizeMax: Int { shard.configuration.valueBytesMax }
     var isEpochConfirmed: Bool { shard.isEpochConfirmed }
 
     func canReach(_ node: NodeNumber) -> Bool { shard.canReach(node) }
@@ -80,6 +82,8 @@ final class ShardJobs: JobHost {
     func startScript(_ source: [UInt8], arguments: [[UInt8]], replyBytesMax: Int)
         throws(CommandFailure) -> any JobScript
     {
+        heaps.sizeMax = max(
+            shard.configuration.clientMemoryBytesMax, shard.configuration.scriptMemoryBytesMax)
         let engine = shard.clients.scripts.engine
         let options = ScriptOptions(
             seed: now.monotonicNs, memoryBytesMax: shard.configuration.scriptMemoryBytesMax,
@@ -87,7 +91,8 @@ final class ShardJobs: JobHost {
         do {
             return RunningScript(
                 engine.start(
-                    try engine.compile(source), keys: [], arguments: arguments, options: options))
+                    try engine.compile(source), keys: [], arguments: arguments, options: options),
+                among: heaps)
         } catch {
             throw CommandFailure(error.message)
         }
@@ -95,12 +100,29 @@ final class ShardJobs: JobHost {
 }
 
 private final class RunningScript: JobScript {
-    private let run: ScriptRun
+    /// The Lua heaps of all jobs, which no client's account covers.
+    final class Heaps {
+        var size = 0
+        var sizeMax = 0
+    }
 
-    init(_ run: ScriptRun) { self.run = run }
+    private let run: ScriptRun
+    private let heaps: Heaps
+    private var countedSize = 0
+
+    init(_ run: ScriptRun, among heaps: Heaps) { (self.run, self.heaps) = (run, heaps) }
+
+    deinit { heaps.size -= countedSize }
 
     func resume(with reply: Reply?) -> JobScriptStep {
-        switch run.resume(with: reply) {
+        let step = run.resume(with: reply)
+        let growth = run.footprint - countedSize
+        countedSize += growth
+        heaps.size += growth
+        guard growth <= 0 || heaps.size <= heaps.sizeMax else {
+            return .ended(.error("ERR Script aborted: all jobs together exceeded the memory limit"))
+        }
+        return switch step {
         case .call(let words): .call(words)
         // A message for each key would flood the log.
         case .yielded, .log: .yielded

@@ -11,7 +11,7 @@ extension ClientSession {
                 Int(sequence &- $0.firstSequence) < $0.replies.count
             })
         else { return }
-        progress.noteReply(reply, sequence)
+        progress.noteReply(reply, sequence, sizeMax: stageBytesMax)
         if progress.missing == 0 { advanceOrphan(progress, progress.endStage()) }
     }
 

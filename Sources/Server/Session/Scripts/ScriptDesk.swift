@@ -63,7 +63,8 @@ final class ScriptDesk {
     func load(library code: [UInt8]) throws(ScriptFailure) -> Library {
         try Self.checkSize(of: code)
         do {
-            return try engine.load(library: code)
+            let options = ScriptOptions(memoryBytesMax: desk.configuration.scriptMemoryBytesMax)
+            return try engine.load(library: code, options: options)
         } catch {
             throw ScriptFailure(error.message)
         }

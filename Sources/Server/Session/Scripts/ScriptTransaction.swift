@@ -11,6 +11,8 @@ internal import MartletSettings
 final class ScriptTransaction {
     /// Messages that are in flight to the members at once.
     private static let messagesBatchMax = 128
+    /// As for a client's pipeline: each member is sent its own copy.
+    private static let messagesBatchBytesMax = 4 << 20
     /// What a buffered message takes beyond its bytes.
     private static let messageOverhead = 128
 
@@ -167,7 +169,12 @@ final class ScriptTransaction {
     }
 
     private func publish(_ rest: ArraySlice<ChannelMessage>, done: @escaping () -> Void) {
-        let (desk, batch) = (session.desk, rest.prefix(Self.messagesBatchMax))
+        let desk = session.desk
+        var size = 0
+        let batch = rest.prefix(Self.messagesBatchMax).prefix { message in
+            defer { size += message.payload.count }
+            return size < Self.messagesBatchBytesMax
+        }
         var missing = batch.count
         for request in batch.map(ChannelRequest.publish) {
             _ = desk.serve(request)
