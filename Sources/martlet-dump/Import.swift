@@ -135,6 +135,7 @@ struct Import {
             guard let value = key.collection,
                 case let words = value.command(writing: key.name, deadlineMs: deadlineMs),
                 !limits.accepts(OrderedWrites.Write(arguments: words, keys: [key.name]))
+                    || !limits.unpacks(value)
             else {
                 rest.append(key)
                 continue

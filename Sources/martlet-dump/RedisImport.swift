@@ -153,7 +153,9 @@ struct RedisImport {
             let write = OrderedWrites.Write(
                 arguments: value.command(writing: key.name, deadlineMs: deadlineMs),
                 keys: [key.name], tally: .key(valueSize: value.size), isStream: value.isStream)
-            if limits.accepts(write), limits.fits(value) { return .whole(write) }
+            if limits.accepts(write), limits.fits(value), limits.unpacks(value) {
+                return .whole(write)
+            }
             let parts = CollectionParts(
                 value, key: key.name, deadlineMs: deadlineMs, limits: limits)
             if let parts { return .parts(parts, write.tally) }

@@ -1,6 +1,7 @@
 internal import MartletClient
 internal import MartletCommands
 internal import MartletObjects
+internal import MartletRDB
 internal import MartletRESP
 
 /// What the cluster accepts. A node closes the connection of a client that exceeds these limits.
@@ -27,6 +28,14 @@ struct ServerLimits {
     func fits(_ value: Value) -> Bool {
         if case .string(let bytes) = value { return bytes.count <= valueSizeMax }
         return value.storedSize <= collectionSizeMax
+    }
+
+    /// Whether a node unpacks the value from one `RESTORE`. Only a stream's payload is packed.
+    func unpacks(_ value: Value) -> Bool {
+        guard case .stream = value else { return true }
+        let limits = DumpPayload.CommandLimits(valueSizeMax: valueSizeMax)
+        return (try? DumpPayload.decode(DumpPayload.encode(value), sizeMax: .max, command: limits))
+            != nil
     }
 
     func accepts(_ write: OrderedWrites.Write) -> Bool {
