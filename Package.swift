@@ -335,8 +335,8 @@ let package = Package(
             [
                 "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials", "Jobs", "Logging",
-                "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RESP", "Records",
-                "Server", "Settings", "Storage", "TestStorage", "TestSupport",
+                "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RDB", "RESP",
+                "Records", "Server", "Settings", "Storage", "TestStorage", "TestSupport",
             ]),
         tests(
             "MartletClientTests",

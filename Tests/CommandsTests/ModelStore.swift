@@ -12,6 +12,8 @@ struct ModelStore {
     private var objects: [[UInt8]: Object] = [:]
     private var requestCount: UInt64 = 0
     var nowMs: UInt64
+    var replySizeMax = RequestLimits.replySizeMaxFloor
+    var collectionSizeMax = Self.valueSizeMax
 
     init(nowMs: UInt64) { self.nowMs = nowMs }
 
@@ -46,10 +48,11 @@ struct ModelStore {
             return .error("ERR the request cannot be forwarded")
         }
         var object = objects.removeValue(forKey: request.key) ?? Object()
-        let outcome = request.operation.evaluate(
-            EvaluationInput(
-                object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax,
-                collectionSizeMax: Self.valueSizeMax, randomSeed: requestCount))
+        var input = EvaluationInput(
+            object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax,
+            collectionSizeMax: collectionSizeMax, randomSeed: requestCount)
+        input.replySizeMax = replySizeMax
+        let outcome = request.operation.evaluate(input)
         if let mutation = outcome.mutation {
             let actor = Actor(rawValue: 1 << 48)
             let dot = Dot(actor: actor, counter: object.context.highestCounter(of: actor) + 1)
