@@ -73,7 +73,7 @@ struct WorkEstimate: Sendable {
     static let constant = WorkEstimate()
     static let readsValue = WorkEstimate(perValueByte: 1)
 
-    /// Replies with `count` elements, which need not differ. The engine counts the reply afterwards,
+    /// Replies with `count` elements, which need not differ. The engine counts the reply later,
     /// so this only has to be enough for a command that may be heavy to wait for the next pass.
     static func readsElements(_ count: Int) -> WorkEstimate {
         WorkEstimate(perValueByte: count, sizes: 0...(64 << 10) / max(1, count) + 1)

@@ -21,7 +21,7 @@ public enum DumpPayload {
     public struct CommandLimits: Sendable {
         /// As for any argument.
         public let elementSizeMax: Int
-        /// For the bytes of all elements: the default of `command-max`, or four of the largest values.
+        /// For all elements: the default of `command-max`, or four of the largest values.
         public let expandedSizeMax: Int
 
         public init(valueSizeMax: Int) {
