@@ -37,6 +37,14 @@ struct CommandRules: Sendable {
 
     func allows(_ command: CommandID) -> Bool { isAllowed[Int(command.rawValue)] }
 
+    /// Whether a rule allows the command by its name or its container's, and not by a category.
+    func names(_ command: CommandID) -> Bool {
+        allows(command)
+            && rules.contains {
+                $0.allows && $0.target.first?.character != "@" && $0.commands.contains(command)
+            }
+    }
+
     func allows(_ use: CommandUse, in arguments: some RequestArguments) -> Bool {
         // Without these a connection could not even change its user.
         if allows(use.spec.id) || use.spec.flags.contains(.noAuth) { return true }

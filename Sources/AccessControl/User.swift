@@ -53,6 +53,17 @@ public struct User: Sendable {
         selectors.contains { $0.commands.allows(command) }
     }
 
+    /// Whether the user was given a command by name, and not through a category.
+    public func isGrantedByName(_ command: CommandID) -> Bool {
+        selectors.contains { $0.commands.names(command) }
+    }
+
+    /// Whether a connection that is in database `current` may reach `database`.
+    public func mayUse(_ database: Int, from current: Int) -> Bool {
+        database == current
+            || denial(of: ArgumentList([[UInt8]("select"), [UInt8]("\(database)")])) == nil
+    }
+
     /// Whether some selector allows the channel, or a subscription to the pattern.
     public func mayUse(channel: [UInt8], isPattern: Bool = false) -> Bool {
         selectors.contains { $0.allows(channel: channel, isPattern: isPattern) }

@@ -1,5 +1,6 @@
 internal import MartletAccessControl
 internal import MartletCommands
+internal import MartletEssentials
 internal import MartletRESP
 
 /// What a user may do at the admin port. It follows from the commands that the user may run, so the
@@ -22,6 +23,11 @@ enum AdminRights {
             user.denial(of: ArgumentList([Array("DGET".utf8), key])) != nil
         {
             return "this user may not read this key: it needs '+dget' and a pattern for the key"
+        }
+        if let database = request.parameter("db").flatMap({ Int64(decimal: $0) }),
+            !user.mayUse(Int(database), from: 0)
+        {
+            return "this user may not use this database: it needs '+select'"
         }
         return nil
     }

@@ -60,6 +60,9 @@ public struct Glob: Sendable, Equatable {
     /// Whether everything matches.
     public var matchesAll: Bool { parts == [.star] }
 
+    /// Whether all that matches must contain some given byte.
+    public var hasLiteral: Bool { parts.contains { if case .byte = $0 { true } else { false } } }
+
     /// Whether it is short enough to be compared with any number of keys.
     public var isBounded: Bool { parts.count <= Self.partsMax || !parts.contains(.star) }
 

@@ -37,6 +37,12 @@ protocol MultiKeyCommand: Sendable {
     /// The keys of a blocking command whose attempts must each be atomic; none by default.
     var keysOfAttempt: [[UInt8]] { get }
 
+    /// Whether it only wraps a single-key command; false by default.
+    var isSingleOperation: Bool { get }
+
+    /// The transaction that it is or wraps; nil by default.
+    var transaction: Transaction? { get }
+
     /// Tells the command its connection's database, before the first step. Most need not know.
     mutating func select(_ database: Database)
 }
@@ -51,14 +57,22 @@ extension MultiKeyCommand {
     var wait: BlockingWait? { nil }
     var mayRunInTransaction: Bool { true }
     var keysOfAttempt: [[UInt8]] { [] }
+    var isSingleOperation: Bool { false }
+    var transaction: Transaction? { nil }
     func select(_: Database) {}
+}
+
+private struct FixedReply: MultiKeyCommand {
+    let reply: Reply
+
+    func advance(_: [Reply]) -> MultiKeyPlan.Step { .finished(reply) }
 }
 
 /// Runs a multi-key command.
 ///
 /// By itself nothing is atomic across its keys: another client can see some keys written and others
 /// not yet, and a plan that fails halfway is not rolled back. The error reply says so if the
-/// command was partly applied. In `ordered` mode sessions run it inside a `Transaction`.
+/// command was partly applied. `RequestPlanner` decides whether it runs in a `Transaction`.
 public struct MultiKeyPlan: Sendable {
     public enum Step: Sendable, Equatable {
         /// Requests that may run concurrently, except that those on one key keep their order.
@@ -85,6 +99,9 @@ public struct MultiKeyPlan: Sendable {
 
     init(_ command: any MultiKeyCommand) { self.command = command }
 
+    /// A plan that makes no request.
+    public init(replying reply: Reply) { command = FixedReply(reply: reply) }
+
     /// Whether the client's later commands must wait until the plan has finished.
     public var runsAlone: Bool { command.runsAlone }
 
@@ -104,13 +121,40 @@ public struct MultiKeyPlan: Sendable {
     public var mayRunInTransaction: Bool { command.mayRunInTransaction }
 
     /// The keys of a blocking command whose attempts must each be atomic.
-    public var keysOfAttempt: [[UInt8]] { command.keysOfAttempt }
+    var keysOfAttempt: [[UInt8]] { command.keysOfAttempt }
 
-    /// Whether it is a `Transaction`.
-    public var isTransaction: Bool { command is Transaction }
+    /// Whether it wraps a single-key command, as `DCALL` can.
+    var isSingleOperation: Bool { command.isSingleOperation }
 
-    /// What is left to do for a `Transaction` that has finished.
-    public var aftermath: Transaction.Aftermath? { (command as? Transaction)?.aftermath }
+    /// The transaction that it is or wraps.
+    public var transaction: Transaction? { command.transaction }
+
+    public var isTransaction: Bool { transaction != nil }
+
+    /// The same command as a transaction. The token of `DCALL ONCE` is claimed outside it.
+    public func inTransaction(
+        named name: String, in database: Database, _ options: Transaction.Options
+    ) -> MultiKeyPlan {
+        if var call = command as? IdempotentCall {
+            call.plan = call.plan.inTransaction(named: name, in: database, options)
+            return MultiKeyPlan(call)
+        }
+        guard let body = CommandRun(.plan(self), named: name, in: database) else {
+            fatalError("\(name) cannot run in a transaction")
+        }
+        var options = options
+        options.consistency = consistency
+        return MultiKeyPlan(transaction: body, options)
+    }
+
+    /// Gives the token of `DCALL ONCE` to a user. Call before the first step.
+    ///
+    /// - Parameter isClaimed: false while the cluster may have nodes that share all tokens.
+    public mutating func scopeToken(toUser id: UInt64, isClaimed: @autoclosure () -> Bool) {
+        guard var call = command as? IdempotentCall else { return }
+        call.scope(toUser: id, isClaimed: isClaimed())
+        command = call
+    }
 
     /// A copy of a blocking plan that has not begun, which tries only `keys`.
     ///

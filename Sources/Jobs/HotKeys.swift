@@ -45,9 +45,9 @@ public struct HotKeys: Sendable, Equatable {
     }
 
     /// Names and values for a map.
-    public func fields(count: Int, isShown: ([UInt8]) -> Bool) -> [Reply] {
+    public func fields(count: Int, isShown: (ObjectKey) -> Bool) -> [Reply] {
         [false, true].flatMap { isWrite -> [Reply] in
-            let shown = entries.filter { $0.isWrite == isWrite && isShown($0.key.bytes) }
+            let shown = entries.filter { $0.isWrite == isWrite && isShown($0.key) }
             let maps = shown.prefix(count).map {
                 Reply.map([
                     .bulk("key"), .bulk($0.key.bytes), .bulk("db"), .count($0.key.database.index),

@@ -33,6 +33,8 @@ final class Job {
     private var isCancelled = false
     /// Who waits for the end.
     var client: (isWaiting: () -> Bool, done: (Reply) -> Void)?
+    /// Whether its user still exists and may run it.
+    var isPermitted: () -> Bool = { true }
 
     init(id: String, _ spec: JobSpec, _ service: PageService) {
         (self.id, self.spec, self.service) = (id, spec, service)
@@ -50,6 +52,7 @@ final class Job {
 
     private func tick() {
         if client?.isWaiting() == false { cancel() }
+        if end == nil, !isPermitted() { fail("NOPERM", "the job's user may no longer run it") }
         guard end == nil else { return }
         for attempt in schedule.attempts where !isReachable(attempt.node) { note(nil, attempt) }
         let limitNs = (schedule.attempts.isEmpty && !isReducing ? 1 : 3) * Self.giveUpNs

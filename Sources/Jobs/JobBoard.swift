@@ -32,8 +32,10 @@ public final class JobBoard {
     /// Starts a job. `done` gets the result, or at once the ID if it is asynchronous.
     ///
     /// - Parameter isWanted: whether somebody still waits for a synchronous job.
+    /// - Parameter isPermitted: once false, the job ends and only administrators see it.
     public func start(
-        _ spec: JobSpec, isWanted: @escaping () -> Bool = { true }, done: @escaping (Reply) -> Void
+        _ spec: JobSpec, isWanted: @escaping () -> Bool = { true },
+        isPermitted: @escaping () -> Bool = { true }, done: @escaping (Reply) -> Void
     ) {
         guard runningCount < Self.runningMax else {
             let text = "this node runs \(Self.runningMax) jobs already"
@@ -43,6 +45,7 @@ public final class JobBoard {
         // It follows the clock, so that a restarted node does not use an ID again.
         lastSerial = max(lastSerial + 1, spec.startMs)
         let job = Job(id: "\(host.number.rawValue)-\(lastSerial)", spec, service)
+        job.isPermitted = isPermitted
         jobs.append(job)
         if spec.isAsync { done(.bulk(job.id)) } else { job.client = (isWanted, done) }
         job.begin()
@@ -119,7 +122,9 @@ public final class JobBoard {
             return service.serve(request, done: done)
         }
         forgetOldJobs()
-        let visible = jobs.filter { words.count < 4 || $0.spec.user.name == words[3] }
+        let visible = jobs.filter {
+            words.count < 4 || $0.spec.user.name == words[3] && $0.isPermitted()
+        }
         if verb == "jobs" { return done(.array(visible.map { $0.status(isWhole: false) })) }
         guard verb == "status" || verb == "cancel" else { return done(malformed) }
         guard let job = visible.first(where: { $0.id.utf8.elementsEqual(words[2]) }) else {

@@ -47,7 +47,7 @@ public struct JobSpec: Sendable {
 
     private(set) var kind = Kind.aggregate
     /// Nil for all.
-    private(set) var database: Database?
+    public private(set) var database: Database?
     private var match: Glob?
     private var type: String?
     private var (sizeMin, sizeMax) = (0, Int.max)
@@ -191,7 +191,11 @@ public struct JobSpec: Sendable {
         }
     }
 
-    var maps: Bool { if case .mapReduce = kind { true } else { false } }
+    /// Whether it may delete a whole database, now or by a TTL. Every other filter can match all
+    /// keys, so only a pattern with a literal byte rules that out.
+    public var mayFlush: Bool { isAction && !isDryRun && match?.hasLiteral != true }
+
+    public var maps: Bool { if case .mapReduce = kind { true } else { false } }
 
     /// What all selected keys begin with. Other keyspaces' replicas are not needed.
     var prefix: [UInt8] { Array(match?.pattern.prefix { !"*?[\\".utf8.contains($0) } ?? []) }

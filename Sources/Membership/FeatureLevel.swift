@@ -28,6 +28,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let diskReserve = fourth
     /// Blocking pops that can be undone without undoing a deletion.
     public static let popReceipts = fourth
+    /// Each user has its own `DCALL ONCE` tokens.
+    public static let userTokens = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

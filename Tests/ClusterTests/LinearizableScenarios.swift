@@ -13,7 +13,7 @@ extension ClusterScenarios {
 
 extension Cluster {
     /// Returns when the keys have the mode on every node.
-    fileprivate func setMode(_ words: String...) throws {
+    func setMode(_ words: String...) throws {
         let run = try self[0].martletctl(["keyspace"] + words)()
         guard run.isSuccess else { throw Failure("martletctl \(words): \(run.errors)") }
         try wait(for: "the change of modes") {

@@ -53,6 +53,7 @@ private struct SingleRequest: MultiKeyCommand {
     let request: KeyRequest
 
     var runsAlone: Bool { false }
+    var isSingleOperation: Bool { true }
 
     func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         replies.first.map { .finished($0) } ?? .requests([request])

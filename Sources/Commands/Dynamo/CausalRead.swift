@@ -22,6 +22,7 @@ struct CausalRead: MultiKeyCommand {
     }
 
     var runsAlone: Bool { false }
+    var isSingleOperation: Bool { true }
 
     mutating func select(_ database: Database) { self.database = database }
 

@@ -3,7 +3,10 @@ internal import MartletHashing
 internal import MartletPlacement
 internal import MartletRESP
 
-// The values of the key `martlet:once:UNTIL:TOKEN`. On disk. Never reorder or reuse.
+// A token's key and its values. On disk. Never reorder or reuse.
+//
+//     below feature level 4, for all users    martlet:once:UNTIL:TOKEN
+//     from then on                            martlet:once:user:ID:{martlet:once:UNTIL:TOKEN}
 //
 //     a claim      empty
 //     a receipt    version (1) = 1
@@ -44,8 +47,11 @@ struct IdempotentCall: MultiKeyCommand {
         "EXPIRED", .unknown,
         "the token's time is over by the nodes' clock: what became of it is not known")
 
-    private var plan: MultiKeyPlan
-    private let key: [UInt8]
+    var plan: MultiKeyPlan
+    private var key: [UInt8]
+    /// The token's key at the other feature levels. It is read after the claim, so that attempts on
+    /// both sides of a finalization see each other. The hash tag puts it on the same replicas.
+    private var otherKey: [UInt8]?
     /// What a receipt of this command begins with.
     private var head = [version]
     /// When claims and receipts expire, in milliseconds since 1970.
@@ -78,6 +84,13 @@ struct IdempotentCall: MultiKeyCommand {
     /// The claim must be withdrawn after an error.
     var handlesErrors: Bool { true }
     var namedDatabase: Database? { plan.namedDatabase }
+    var isSingleOperation: Bool { plan.isSingleOperation }
+    var transaction: Transaction? { plan.transaction }
+
+    mutating func scope(toUser id: UInt64, isClaimed: Bool) {
+        let own = Array("martlet:once:user:\(id):{".utf8) + key + Array("}".utf8)
+        (key, otherKey) = isClaimed ? (own, key) : (key, own)
+    }
 
     mutating func select(_ database: Database) { plan.select(database) }
 
@@ -97,7 +110,12 @@ struct IdempotentCall: MultiKeyCommand {
         case .claiming:
             if case .bulk(let context) = replies[0] { claim = context }
             if let refusal = Self.refusal(replies) { return withdraw(refusal) }
-            return ask([Operation("DGET"), Operation("PTTL")], next: .looking)
+            stage = .looking
+            let reads = [(key, "DGET"), (key, "PTTL")] + (otherKey.map { [($0, "DGET")] } ?? [])
+            return .requests(
+                reads.map {
+                    KeyRequest(key: $0, operation: Operation($1), consistency: consistency)
+                })
         case .looking:
             if let reply = Self.refusal(replies) ?? judge(replies) { return withdraw(reply) }
             stage = .running
@@ -145,7 +163,7 @@ struct IdempotentCall: MultiKeyCommand {
 
     /// What is answered instead of carrying the command out; nil where this attempt is alone.
     private func judge(_ replies: [Reply]) -> Reply? {
-        let siblings = Self.siblings(replies[0])
+        let siblings = Self.siblings(replies[0]) + replies.dropFirst(2).flatMap(Self.siblings)
         if let reply = kept(in: siblings) { return reply }
         // Another claim has just come, and its TTL not yet.
         guard case .integer(let leftMs) = replies[1], leftMs != -1 else { return Self.underWay }

@@ -25,6 +25,10 @@ public struct Transaction: MultiKeyCommand {
         public var optimisticSinceMs: UInt64?
         /// Whether the body runs key by key if too few primaries are reachable for a transaction.
         public var mayRunUnprotected = false
+        /// If set, it also does so when it meets more keys than this.
+        public var lockedKeysMax: Int?
+        /// Whether it may add data below the disk floor: see `SpaceBalance`.
+        public var mayUseReserve = true
         /// The quorums of its reads and writes, beyond the connection's.
         public var consistency: ConsistencyOverride?
 
@@ -97,7 +101,10 @@ public struct Transaction: MultiKeyCommand {
     /// Nil until an attempt has met a full disk.
     private var balance: SpaceBalance?
     var commit = Commit()
-    var aftermath: Aftermath?
+    /// What is left to do once it has finished.
+    public internal(set) var aftermath: Aftermath?
+    /// Why the body has run key by key; nil if it has not.
+    public private(set) var fallbackReason: String?
 
     init(_ body: any TransactionBody, _ options: Options) {
         self.body = body
@@ -109,6 +116,9 @@ public struct Transaction: MultiKeyCommand {
     var outlivesClient: Bool { true }
     var handlesErrors: Bool { true }
     var mayRunInTransaction: Bool { false }
+    var transaction: Transaction? { self }
+
+    private var mayRunUnprotected: Bool { options.mayRunUnprotected && !needsLog }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch phase {
@@ -155,6 +165,10 @@ public struct Transaction: MultiKeyCommand {
 
     private mutating func lockMissing() -> MultiKeyPlan.Step {
         guard let first = missing.first else { return runWaiting() }
+        if held.count + missing.count > options.lockedKeysMax ?? .max, mayRunUnprotected {
+            fallbackReason = "it reads too many keys"
+            return release(.runUnprotected)
+        }
         guard held.count + missing.count <= Self.keysMax else {
             return release(.reply(.error("ERR a transaction uses at most \(Self.keysMax) keys")))
         }
@@ -213,6 +227,7 @@ public struct Transaction: MultiKeyCommand {
             if parts[1] == .integer(1), dirty.insert(key).inserted { written.append(key) }
             results.append(parts[0])
         }
+        if !dirty.isEmpty { body.noteWrites() }
         return runBody(results)
     }
 
@@ -245,6 +260,7 @@ public struct Transaction: MultiKeyCommand {
         case .later: return .later
         case .finished(let reply), .aborted(let reply): return .finished(reply)
         case .requests(var requests, _):
+            for index in requests.indices { requests[index].consistency = options.consistency }
             guard case .optimistic = phase, let sinceMs = options.optimisticSinceMs else {
                 return .requests(requests)
             }
@@ -270,12 +286,13 @@ public struct Transaction: MultiKeyCommand {
 
     /// A step has failed before anything was committed.
     mutating func fail(_ error: Reply) -> MultiKeyPlan.Step {
-        if error == TransactionStep.unavailable, options.mayRunUnprotected {
+        if error == TransactionStep.unavailable, mayRunUnprotected {
+            fallbackReason = "too few primaries of a key are reachable"
             return release(.runUnprotected)
         }
         failures += 1
         let line = error.errorLine ?? ErrorLine("ERR", .notDone, "a malformed response")
-        if line.code == "DISKFULL" { balance = SpaceBalance() }
+        if line.code == "DISKFULL", options.mayUseReserve { balance = SpaceBalance() }
         // After a timeout the client has waited long enough for one more attempt at most.
         if line.code == "NOQUORUM" { failures += 1 }
         guard failures > Self.failuresMax || error == TransactionStep.unavailable else {

@@ -31,6 +31,13 @@ public protocol TransactionBody: Sendable {
 
     /// Returns to the state before the first step.
     mutating func restart()
+
+    /// Called before `advance` once the transaction has changed a key.
+    func noteWrites()
+}
+
+extension TransactionBody {
+    public func noteWrites() {}
 }
 
 /// The next step of a `TransactionBody`.

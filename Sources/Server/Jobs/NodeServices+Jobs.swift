@@ -6,14 +6,8 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
-
-/// A `DKEYS` command that its user may run.
-struct KeysCommand: Sendable {
-    let id: CommandID
-    let arguments: [[UInt8]]
-    let user: User
-    let database: Database
-}
+internal import MartletRecords
+internal import MartletSettings
 
 /// `DKEYS`, for sessions and the admin port. Callbacks run on the first loop, which has the jobs.
 extension NodeServices {
@@ -59,7 +53,11 @@ extension NodeServices {
         } catch {
             return done(.error(error.text))
         }
-        shard.jobs.board.start(spec, isWanted: isWanted, done: done)
+        if let refusal = command.refusal(of: spec, allowsFlush: shard.configuration.allowsFlush) {
+            return done(refusal)
+        }
+        let isPermitted = { [unowned shard] in command.isPermitted(spec, by: shard.clients.users) }
+        shard.jobs.board.start(spec, isWanted: isWanted, isPermitted: isPermitted, done: done)
     }
 
     private static func listHotKeys(
@@ -77,7 +75,11 @@ extension NodeServices {
                 .bulk("members"), .integer(Int64(members)), .bulk("answered"),
                 .integer(Int64(answered)),
             ]
-            done(.map(keys.fields(count: count) { filter?.shows($0) ?? true } + coverage))
+            let fields = keys.fields(count: count) {
+                command.user.mayUse($0.database.index, from: command.database.index)
+                    && filter?.shows($0.bytes) ?? true
+            }
+            done(.map(fields + coverage))
         }
     }
 }

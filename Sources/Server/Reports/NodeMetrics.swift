@@ -119,6 +119,10 @@ struct NodeMetrics {
                 "Scripts and functions aborted by a limit, a kill or a closed connection.",
                 total.scriptAborts),
             .total(
+                "martlet_non_atomic_commands_total",
+                "Multi-key commands and MULTI blocks on ordered keys that ran in parts.",
+                total.nonAtomicCommands),
+            .total(
                 "martlet_client_connections_total", "Client connections accepted.",
                 clients.receivedCount),
             .total(

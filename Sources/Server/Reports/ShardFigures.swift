@@ -34,6 +34,7 @@ struct ShardFigures: Sendable {
     var idleLuaBytes = 0
     var scriptRuns: UInt64 = 0
     var scriptAborts: UInt64 = 0
+    var nonAtomicCommands: UInt64 = 0
     var keys = KeyCount.none
     /// Members that this loop is connected to.
     var peersConnected = 0
@@ -69,6 +70,7 @@ struct ShardFigures: Sendable {
         (runningScripts, scriptBytes) = (scripts.runningCount, scripts.footprint)
         idleLuaBytes = scripts.engine.idleFootprint
         (scriptRuns, scriptAborts) = (scripts.runCount, scripts.abortCount)
+        nonAtomicCommands = shard.clients.statistics.nonAtomicCommands
         keys = shard.keyCount
         consensus = shard.control?.consensus
         peersConnected = shard.topology.members.count { shard.peers.isReady($0.number) }
@@ -105,6 +107,7 @@ struct ShardFigures: Sendable {
         idleLuaBytes += other.idleLuaBytes
         scriptRuns += other.scriptRuns
         scriptAborts += other.scriptAborts
+        nonAtomicCommands += other.nonAtomicCommands
         subscribers += other.subscribers
         keys.add(other.keys)
         peersConnected = max(peersConnected, other.peersConnected)

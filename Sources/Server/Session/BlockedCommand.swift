@@ -1,4 +1,3 @@
-internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
@@ -12,7 +11,8 @@ internal import MartletRecords
 /// Any call into the host or the session may end the command before it returns. Confined to its
 /// loop.
 final class BlockedCommand {
-    let id: CommandID?
+    /// Permissions are checked again when the user changes.
+    let arguments: ArgumentList
     let wait: BlockingWait
     /// Holds the current attempt.
     let progress: PendingReplies.PlanProgress
@@ -26,10 +26,10 @@ final class BlockedCommand {
     private var timer: Timer?
 
     init(
-        _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, sequence: UInt32,
-        of session: ClientSession
+        _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, _ arguments: ArgumentList,
+        sequence: UInt32, of session: ClientSession
     ) {
-        id = session.pending.command
+        self.arguments = arguments
         self.wait = wait
         self.progress = progress
         self.session = session
@@ -99,12 +99,8 @@ final class BlockedCommand {
         for action in actions where !isOver {
             switch action {
             case .attempt(let indices, let isRetry):
-                progress.plan = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
-                if let id, case let keys = plan.keysOfAttempt, !keys.isEmpty,
-                    let atomic = session.atomic(progress.plan, CommandTable.spec(id), keys: keys)
-                {
-                    progress.plan = atomic
-                }
+                let attempt = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
+                progress.plan = session.isolated(attempt, arguments, size: 0)
                 if isRetry { restartAccounting() }
                 session.advance(progress, sequence, [])
             case .pass(let index): send(.pass, keys[index])
@@ -137,12 +133,7 @@ final class BlockedCommand {
 extension ClientSession {
     /// Ends a wait that the user's new rules do not allow.
     func checkBlockedCommand() {
-        guard let blocked, let id = blocked.id else { return }
-        let filter = user.keyFilter(for: id)
-        if !user.mayRun(id) {
-            blocked.stop(with: Denial.command(id).reply)
-        } else if let key = blocked.wait.keys.first(where: { filter?.shows($0) == false }) {
-            blocked.stop(with: Denial.key(key, index: 1).reply)
-        }
+        guard let blocked, let refusal = refusalByRules(of: blocked.arguments) else { return }
+        blocked.stop(with: refusal)
     }
 }

@@ -23,7 +23,7 @@ extension ClientSession {
         case .later: rest(progress, nil)
         case .finished(let reply):
             orphanedPlans.removeAll { $0 === progress }
-            if let aftermath = progress.plan.aftermath { host.note(aftermath) }
+            noteFinished(progress.plan)
             // A script's error is its own, or says that it was aborted.
             if let script { return script.finish(reply) {} }
             guard let error = reply.errorLine, error.outcome != .notDone else { return }

@@ -1,64 +1,78 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSettings
 
-/// Which commands run as a `Transaction`, and how.
+/// Starts multi-key commands as the `RequestPlanner` decides.
 extension ClientSession {
-    /// A command or `MULTI` block with more keys or bytes is applied in parts.
-    static let atomicKeysMax = 1024
-    static let atomicBytesMax = TransactionStep.recordsSizeMax
     /// The skew between members' clocks that an optimistic read allows for.
     private static let skewMsMax: UInt64 = 250
     private static let leaseMsMin = 3000
 
-    /// Whether a command on these keys is atomic: one of them is in `ordered` mode.
-    func areOrdered(_ keys: [TransactionKey]) -> Bool {
-        let (topology, mode) = (host.topology, desk.configuration.consistencyMode)
-        return keys.contains {
-            topology.mode(of: $0.bytes, in: $0.database, otherwise: mode) != .available
+    var planner: RequestPlanner {
+        let (topology, setting) = (host.topology, desk.configuration.consistencyMode)
+        return RequestPlanner(hasLinearizableKeys: topology.linearizable.isUsed) {
+            topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
         }
     }
 
     /// - Parameter runningMs: how long the body may compute.
     func transactionOptions(for keys: [TransactionKey], runningMs: Int = 0) -> Transaction.Options {
         let timeoutMs = options.quorums.wanted.timeoutMs ?? desk.configuration.requestTimeoutMs
-        let leaseMs = max(Self.leaseMsMin, 3 * timeoutMs) + runningMs
-        return Transaction.Options(
+        // A millisecond for the steps on each key.
+        let leaseMs = max(Self.leaseMsMin, 3 * timeoutMs, keys.count) + runningMs
+        var options = Transaction.Options(
             id: host.nextTransactionID(), leaseMs: UInt32(clamping: leaseMs), keys: keys)
+        options.mayUseReserve = host.topology.featureLevel >= .diskReserve
+        return options
     }
 
-    /// The plan of the command in the parser as a transaction, if it needs and allows one.
-    func atomic(_ plan: MultiKeyPlan) -> MultiKeyPlan? {
-        guard desk.hasCollections, input.parser.argumentCount <= 2 * Self.atomicKeysMax + 16,
-            input.parser.commandSize <= Self.atomicBytesMax,
-            let use = CommandUse.all(in: input.parser).last,
-            !CommandUse.readsUnnamedKeys(input.parser)
-        else { return nil }
-        let keys = use.keys(in: input.parser).map { input.parser.argument($0.index) }
-        guard keys.count <= Self.atomicKeysMax,
-            plan.namedDatabase != nil || keys.contains(where: { $0 != keys[0] })
-        else { return nil }
-        return atomic(plan, use.spec, keys: keys)
-    }
-
-    func atomic(_ plan: MultiKeyPlan, _ spec: CommandSpec, keys: [[UInt8]]) -> MultiKeyPlan? {
-        let keys = keys.map { TransactionKey($0, in: options.database) }
-        guard areOrdered(keys),
-            let body = CommandRun(.plan(plan), named: spec.name, in: options.database)
-        else { return nil }
-        // Of COPY's two keys only one is in this database.
-        var settings = transactionOptions(for: plan.namedDatabase == nil ? keys : [])
-        (settings.mayRunUnprotected, settings.consistency) = (true, plan.consistency)
-        if spec.flags.contains(.readonly) {
-            settings.mayWrite = false
-            settings.optimisticSinceMs = host.now.wallMs - min(host.now.wallMs, Self.skewMsMax)
+    /// Starts a multi-key command that was parsed from `arguments`.
+    func start(command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int) {
+        var command = command
+        command.select(options.database)
+        command.scopeToken(toUser: user.id, isClaimed: host.topology.featureLevel >= .userTokens)
+        schedule.longCommandStartNs = SystemClock.monotonicNs()
+        let words = PendingReplies.Words.list(input.parser.shownWords())
+        // In a `MULTI` block that is applied in parts, a blocking command tries its keys once.
+        guard let wait = command.wait, transaction.execution == nil else {
+            return start(isolated(command, arguments, size: size), words, bytes: size)
         }
-        return MultiKeyPlan(transaction: body, settings)
+        let progress = PendingReplies.PlanProgress(command)
+        let sequence = pending.append(
+            .plan(progress), words, bytes: size, startedNs: desk.loop.now.monotonicNs)
+        let kept = ArgumentList((0..<arguments.argumentCount).map(arguments.argument))
+        let waiting = BlockedCommand(wait, progress, kept, sequence: sequence, of: self)
+        blocked = waiting
+        holdBack()
+        waiting.begin()
+    }
+
+    /// The plan that runs `command` with the guarantee of its keys' mode, or refuses it.
+    func isolated(_ command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int)
+        -> MultiKeyPlan
+    {
+        switch planner.plan(command, arguments, size: size, in: options.database) {
+        case .direct: return command
+        case .refused(let error): return MultiKeyPlan(replying: error)
+        case .keyByKey:
+            noteNotAtomic("it is too large")
+            return command
+        case .transaction(let scope):
+            var settings = transactionOptions(for: scope.keys)
+            (settings.mayWrite, settings.lockedKeysMax) = (scope.mayWrite, scope.lockedKeysMax)
+            settings.mayRunUnprotected = !scope.isLinearizable
+            if !scope.mayWrite {
+                settings.optimisticSinceMs = host.now.wallMs - min(host.now.wallMs, Self.skewMsMax)
+            }
+            return command.inTransaction(named: scope.name, in: options.database, settings)
+        }
     }
 
     /// Starts a plan as the next command.
@@ -69,5 +83,18 @@ extension ClientSession {
         let runsAlone = plan.runsAlone
         advance(progress, command, [])
         if runsAlone || progress.hasUnbegun { holdBack() }
+    }
+
+    func noteFinished(_ plan: MultiKeyPlan) {
+        guard let transaction = plan.transaction else { return }
+        if let aftermath = transaction.aftermath { host.note(aftermath) }
+        if let reason = transaction.fallbackReason { noteNotAtomic(reason) }
+    }
+
+    func noteNotAtomic(_ reason: String) {
+        desk.statistics.nonAtomicCommands += 1
+        desk.node.log.info(
+            "a command or MULTI block on ordered keys was not atomic",
+            ["client": .text(info.address), "reason": .text(reason)])
     }
 }

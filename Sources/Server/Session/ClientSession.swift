@@ -138,7 +138,12 @@ final class ClientSession {
                 }
             } else if case .awaitingReplies(let id, let arguments) = state {
                 transition(.resumed)
-                runAlone(id, arguments)
+                // The user's rules may have changed while it waited.
+                if let refusal = refusalByRules(of: ArgumentList(arguments)) {
+                    reject(id, refusal)
+                } else {
+                    runAlone(id, arguments)
+                }
                 continue
             } else {
                 invariant(state.isDeferred, "a paused session was not suspended")
@@ -225,10 +230,17 @@ final class ClientSession {
         guard !desk.isDraining else { return refuseForDrain() }
         // Its keys may have been invalidated during the pause.
         trackReads(of: command.arguments)
-        perform(command.invocation)
+        perform(command.invocation, command.arguments)
     }
 
-    func perform(_ invocation: Invocation) {
+    /// Starts a command that has left the parser.
+    func perform(_ invocation: Invocation, _ arguments: ArgumentList) {
+        guard case .plan(let plan) = invocation else { return perform(invocation) }
+        let size = (0..<arguments.argumentCount).reduce(0) { $0 + arguments.argumentSize($1) }
+        start(command: plan, arguments, size: size)
+    }
+
+    private func perform(_ invocation: Invocation) {
         switch invocation {
         case .key(let request):
             let isFrequency = pending.command == .objectFrequency && desk.hasCollections
@@ -237,24 +249,7 @@ final class ClientSession {
                 startedNs: desk.loop.now.monotonicNs)
             if isFrequency { return submitFrequency(of: request, sequence) }
             submit(request, sequence)
-        case .plan(var plan):
-            plan.select(options.database)
-            schedule.longCommandStartNs = SystemClock.monotonicNs()
-            let (words, bytes) = (input.parser.shownWords(), input.parser.commandSize)
-            // In a `MULTI` block that is applied in parts, a blocking command tries its keys once.
-            guard transaction.execution == nil else {
-                return start(plan, .list(words), bytes: bytes)
-            }
-            guard let wait = plan.wait else {
-                return start(atomic(plan) ?? plan, .list(words), bytes: bytes)
-            }
-            let progress = PendingReplies.PlanProgress(plan)
-            let command = pending.append(
-                .plan(progress), .list(words), bytes: bytes, startedNs: desk.loop.now.monotonicNs)
-            let waiting = BlockedCommand(wait, progress, sequence: command, of: self)
-            blocked = waiting
-            holdBack()
-            waiting.begin()
+        case .plan(let plan): start(command: plan, input.parser, size: input.parser.commandSize)
         case .session(let id, let arguments):
             schedule.longCommandStartNs = SystemClock.monotonicNs()
             begin(id, arguments)
@@ -283,7 +278,7 @@ final class ClientSession {
     ) {
         switch progress.plan.advance(replies: replies) {
         case .finished(let reply):
-            if let aftermath = progress.plan.aftermath { host.note(aftermath) }
+            noteFinished(progress.plan)
             if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
             guard let script else { return complete(command, reply) }
             script.finish(reply) { [self] in

@@ -7,6 +7,7 @@ final class ClientStatistics {
     var mailboxRefusals: UInt64 = 0
     var inputBytes: UInt64 = 0
     var outputBytes: UInt64 = 0
+    var nonAtomicCommands: UInt64 = 0
     /// Commands answered in the last whole second.
     private(set) var commandsPerSecond: UInt64 = 0
     private var commandsBefore: UInt64 = 0

@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletPlacement
 internal import MartletRESP
 
 /// What a connection has said between `MULTI` and `EXEC`.
@@ -11,11 +12,52 @@ struct QueuedTransaction {
 
     struct Command {
         let words: [[UInt8]]
-        /// The slot of all its keys; nil where it has none or several, or names a database.
-        let slot: UInt16?
-        /// What it asks for itself.
-        let consistency: ConsistencyOverride?
         let id: CommandID?
+        /// The slot of all its keys, if that slot's coordinator can run it.
+        private(set) var slot: UInt16?
+        /// What it asks for itself.
+        private(set) var consistency: ConsistencyOverride?
+        /// Whether it works with a causal context, and so cannot run in a transaction.
+        private(set) var isCausal = false
+        /// The database of its last key, if it names one.
+        private var namedDatabase: Database?
+
+        /// Finds out now what `EXEC` needs to know: by then there may be 100,000 commands.
+        ///
+        /// - Parameter isDirect: whether a multi-key command needs no transaction.
+        init(
+            _ words: [[UInt8]], _ id: CommandID?, _ invocation: Invocation,
+            isDirect: (MultiKeyPlan) -> Bool
+        ) {
+            (self.words, self.id) = (words, id)
+            switch invocation {
+            case .key(let request):
+                (slot, consistency) = (Position(of: request.key).slot, request.consistency)
+                isCausal = !request.operation.mayRunInTransaction
+            // A slot's coordinator orders its locks within one database, and could deadlock.
+            case .plan(let plan) where plan.namedDatabase != nil: namedDatabase = plan.namedDatabase
+            // In a block that runs in parts, these are transactions of their own.
+            case .plan(let plan)
+            where id.map(RequestPlanner.writesWhatItReads) == true && !isDirect(plan):
+                break
+            case .session(let id, _) where id.runsScript: break
+            case .plan, .session, .failure:
+                if CommandUse.readsUnnamedKeys(ArgumentList(words)) { break }
+                let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
+                if let first = slots.first, slots.allSatisfy({ $0 == first }) { slot = first }
+            }
+        }
+
+        var mayWrite: Bool {
+            guard let id else { return false }
+            return CommandTable.spec(id).flags.contains(.write) || id.runsScript && !id.isReadOnly
+        }
+
+        func keys(in database: Database) -> [TransactionKey] {
+            let keys = CommandTable.keys(in: words).map { TransactionKey($0, in: database) }
+            guard let namedDatabase, let last = keys.last else { return keys }
+            return [keys[0], TransactionKey(last.bytes, in: namedDatabase)]
+        }
 
         /// Its memory, about: each word is an array of its own.
         var size: Int { words.reduce(64) { $0 + $1.count + 48 } }
@@ -30,7 +72,7 @@ struct QueuedTransaction {
     private(set) var hasWrites = false
 
     /// - Parameter sizeMax: bytes of all words together.
-    mutating func append(_ command: Command, isWrite: Bool, sizeMax: Int) -> Reply {
+    mutating func append(_ command: Command, sizeMax: Int) -> Reply {
         let added = command.words.reduce(0) { $0 + $1.count }
         // Nothing of it will be carried out.
         guard !isBroken else { return .simple("QUEUED") }
@@ -43,7 +85,7 @@ struct QueuedTransaction {
         size += added
         memorySize += command.size
         commands.append(command)
-        hasWrites = hasWrites || isWrite
+        hasWrites = hasWrites || command.mayWrite
         return .simple("QUEUED")
     }
 

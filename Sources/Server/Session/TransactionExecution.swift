@@ -10,7 +10,7 @@ struct TransactionExecution {
         case whole
         /// An array for the commands in these places.
         case slot([Int])
-        /// The same for `TransactionScript.guarded`. Anything else ends the transaction.
+        /// The same for the step that checks the watched keys. Anything else ends the block.
         case guarded([Int])
         case command(Int)
         /// A watched key, which must still have this version.
@@ -64,8 +64,9 @@ struct TransactionExecution {
     init(_ commands: [QueuedTransaction.Command], size: Int, _ script: TransactionScript) {
         self.commands = commands
         self.script = script
-        replies = [Reply](repeating: .null, count: commands.count)
-        durationsNs = [UInt64](repeating: 0, count: commands.count)
+        let count = script.listings?.replyCount ?? commands.count
+        replies = [Reply](repeating: .null, count: count)
+        durationsNs = [UInt64](repeating: 0, count: count)
         bytes = size
         baseBytes = size
         // It is begun as a whole.
@@ -87,6 +88,8 @@ struct TransactionExecution {
     /// The next step, once all replies are there; without any left there is a result.
     mutating func nextStep() -> TransactionScript.Step? {
         guard stepsBegun < script.steps.count else {
+            script.listings?.correct(&replies)
+            replies.removeLast(replies.count - commands.count)
             result = versions == nil ? .array(replies) : .ok
             return nil
         }

@@ -19,19 +19,17 @@ struct TransactionScript {
     /// all steps, together with the check of those keys and under their locks.
     private(set) var guarded: [Int] = []
 
-    /// They neither depend on nor change any key, so other commands may pass them.
-    static let independent: [CommandID] = [
-        .ping, .echo, .time, .unwatch, .publish, .shardPublish,
-    ]
+    /// Set for an `AtomicBlock`, whose first transaction checks the watched keys.
+    private(set) var listings: DeferredListings?
 
-    /// Without the block's first step, which the caller starts.
-    init(_ block: AtomicBlock) {
-        steps = block.steps.dropFirst().map { step in
-            switch step {
-            case .transaction(let part): .transaction(part)
-            case .command(let place): .command(place)
-            }
-        }
+    init(_ block: AtomicBlock) { (steps, listings) = (block.steps, block.listings) }
+
+    /// Whether commands on keys may pass this one.
+    private static func isIndependent(_ id: CommandID) -> Bool {
+        let spec = CommandTable.spec(id)
+        return id.publishes
+            || spec.keys.isEmpty && !spec.categories.contains(.keyspace) && id != .select
+                && id != .consistency
     }
 
     /// - Parameter watched: the slots of the watched keys; nil for a key of another database.
@@ -42,7 +40,7 @@ struct TransactionScript {
         if !isOneSlot, case let slot?? = watched.first, watched.allSatisfy({ $0 == slot }) {
             guarded = commands.indices.prefix { index in
                 commands[index].slot != nil
-                    || Self.independent.contains { $0 == commands[index].id }
+                    || commands[index].id.map(Self.isIndependent) == true
             }.filter { commands[$0].slot == slot }
         }
         var skipped = guarded[...]

@@ -206,7 +206,9 @@ final class LogDrill {
             keys: keys.map { TransactionKey(Array($0.utf8), in: .zero) })
         let body = TransferDrill.list(commands.map { $0.joined(separator: " ") })
         cluster.run(MultiKeyPlan(transaction: body, options), at: node) { plan, reply in
-            if let aftermath = plan.aftermath { process.shards[0].janitor.note(aftermath) }
+            if let aftermath = plan.transaction?.aftermath {
+                process.shards[0].janitor.note(aftermath)
+            }
             done(reply)
         }
     }

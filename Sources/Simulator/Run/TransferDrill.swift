@@ -171,7 +171,9 @@ final class TransferDrill {
         cluster.run(MultiKeyPlan(transaction: body, options), at: node) {
             [unowned self] plan, reply in
             open[client] = nil
-            if let aftermath = plan.aftermath { process.shards[0].janitor.note(aftermath) }
+            if let aftermath = plan.transaction?.aftermath {
+                process.shards[0].janitor.note(aftermath)
+            }
             if case .array(let replies) = reply, !replies.contains(where: \.isError) {
                 check(replies)
             }

@@ -11,7 +11,7 @@ internal import MartletSettings
 /// `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
 ///
 /// Commands are kept in their own words until `EXEC`, which waits for all before it and lets
-/// nothing after it overtake. `TransactionScript` says how they run.
+/// nothing after it overtake. `BlockPlan` says how they run.
 struct TransactionCommands: CommandHandler {
     let session: ClientSession
 
@@ -72,38 +72,22 @@ struct TransactionCommands: CommandHandler {
             refuseQueued(.error("ERR Command not allowed inside a transaction"))
             return true
         }
-        let isWrite =
-            command.map { CommandTable.spec($0).flags.contains(.write) } ?? false
-            || command?.runsScript == true && command?.isReadOnly == false
-        let reply = state.queued?.append(
-            queued(invocation), isWrite: isWrite, sizeMax: desk.configuration.commandBytesMax)
-        answer(reply ?? .ok)
-        return true
-    }
-
-    /// What `EXEC` needs to know of a command is found out now: at its turn there may be a hundred
-    /// thousand of them.
-    private func queued(_ invocation: MartletCommands.Invocation) -> QueuedTransaction.Command {
         let words = (0..<session.input.parser.argumentCount).map {
             session.input.parser.argument($0)
         }
-        var slot: UInt16?
-        var consistency: ConsistencyOverride?
-        switch invocation {
-        case .key(let request):
-            slot = Position(of: request.key).slot
-            consistency = request.consistency
-        // A transaction orders its locks within one database, and could deadlock across two.
-        case .plan(let plan) where plan.namedDatabase != nil: break
-        // A script is a transaction of its own.
-        case .session(let id, _) where id.runsScript: break
-        case .plan, .session, .failure:
-            if CommandUse.readsUnnamedKeys(ArgumentList(words)) { break }
-            let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
-            slot = slots.first.flatMap { first in slots.allSatisfy { $0 == first } ? first : nil }
+        // Users who may run everything on all keys are not screened, but may lack channels.
+        if let command, command.publishes, let denial = session.user.denial(of: ArgumentList(words))
+        {
+            session.note(denial, isInTransaction: true)
+            session.reject(command, denial.reply)
+            return true
         }
-        return QueuedTransaction.Command(
-            words: words, slot: slot, consistency: consistency, id: session.pending.command)
+        let queued = QueuedTransaction.Command(words, command, invocation) {
+            session.planner.plan($0, ArgumentList(words), size: 0, in: session.options.database)
+                == .direct
+        }
+        answer(state.queued?.append(queued, sizeMax: desk.configuration.commandBytesMax) ?? .ok)
+        return true
     }
 
     /// An `EXEC` that cannot be carried out ends the transaction.
@@ -160,29 +144,29 @@ struct TransactionCommands: CommandHandler {
             return answer(
                 .error("EXECABORT Transaction discarded because of previous errors."))
         }
-        let slots = watched.map { $1 == session.options.database ? Position(of: $0.key).slot : nil }
         let (commands, denials) = permitted(queued.commands)
-        let watches = watched.map { (TransactionKey($0.key, in: $1), $0.version) }
-        let block = atomicBlock(commands, size: queued.size, watched: watches.map(\.0))
-        guard block != nil || !namesLinearizableKey(commands) else {
-            return answer(.error("EXECABORT " + Self.notAtomic))
+        let block = BlockPlan.Input(
+            commands: commands,
+            watches: watched.map { (TransactionKey($0.key, in: $1), $0.version) },
+            size: queued.size, database: session.options.database, consistency: consistency)
+        let script: TransactionScript
+        switch BlockPlan(block, session.planner) {
+        case .refused(let error): return answer(error)
+        case .whole(let whole): script = whole
+        case .inParts(let parts, let reason):
+            session.noteNotAtomic(reason)
+            script = parts
         }
-        let script =
-            block.map(TransactionScript.init) ?? TransactionScript(commands, watched: slots)
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
         state.execution?.denials = denials
         state.execution?.words = words
         session.trackReadsOfBlock()
         leaveCommand()
-        if case .transaction(let part) = block?.steps.first {
-            if !part.places.isEmpty || !watches.isEmpty {
-                begin(part, watches: watches, .guarded(part.places))
-            }
-        } else if script.isOneSlot {
+        if script.isOneSlot {
             begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
         } else if !script.guarded.isEmpty {
             begin(script.guarded, watches: watched.map(\.watch), .guarded(script.guarded))
-        } else {
+        } else if script.listings == nil {
             for (watch, database) in watched {
                 state.execution?.expect(.unchanged(watch.version))
                 submitPart(KeyRequest(key: watch.key, operation: .version, database: database))
@@ -191,46 +175,33 @@ struct TransactionCommands: CommandHandler {
         goOn()
     }
 
-    /// Nil if the commands are applied in parts.
-    private func atomicBlock(
-        _ commands: [QueuedTransaction.Command], size: Int, watched: [TransactionKey]
-    ) -> AtomicBlock? {
-        guard desk.hasCollections, size <= ClientSession.atomicBytesMax,
-            commands.count <= Self.atomicCommandsMax,
-            let block = AtomicBlock(
-                commands, in: session.options.database, keysMax: ClientSession.atomicKeysMax),
-            block.hasScripts || session.areOrdered(block.keys + watched)
-        else { return nil }
-        return block
-    }
-
-    private static let notAtomic =
-        "a block on linearizable keys must be atomic, but this one is too large, or has DGET, DPUT, "
-        + "DDEL or DCALL"
-
-    private func namesLinearizableKey(_ commands: [QueuedTransaction.Command]) -> Bool {
-        let (topology, database) = (desk.host.topology, session.options.database)
-        return topology.linearizable.isUsed
-            && commands.lazy.flatMap { CommandTable.keys(in: $0.words) }.contains {
-                topology.mode(of: $0, in: database, otherwise: .ordered) == .linearizable
-            }
-    }
-
-    /// They are parsed again in one pass of the loop.
-    private static let atomicCommandsMax = 8192
-
-    private func begin(
-        _ part: AtomicBlock.Part, watches: [(key: TransactionKey, version: Int64)] = [],
-        _ expected: TransactionExecution.Expected
-    ) {
-        state.execution?.expect(expected)
+    private func begin(_ part: AtomicBlock.Part) {
+        state.execution?.expect(part.isFirst ? .guarded(part.places) : .slot(part.places))
+        // An earlier command of the block has set it.
+        session.pending.command = nil
+        let wanted = strictest(part.settings)
         guard part.scripts.isEmpty else {
-            return session.start(session.plan(withScripts: part, watches: watches), .none, bytes: 0)
+            return session.start(session.plan(withScripts: part, wanted), .none, bytes: 0)
         }
-        var options = session.transactionOptions(for: part.keys + watches.map(\.key))
-        (options.mayWrite, options.mayRunUnprotected) = (part.mayWrite, true)
-        let plan = MultiKeyPlan(transaction: CommandList(part.items, watches: watches), options)
-        session.start(plan, .none, bytes: 0)
+        var options = session.transactionOptions(for: Array(part.keys))
+        (options.mayWrite, options.consistency) = (part.mayWrite, wanted)
+        options.mayRunUnprotected = part.mayRunUnprotected
+        let body = CommandList(part.items, watches: part.watches)
+        session.start(MultiKeyPlan(transaction: body, options), .none, bytes: 0)
+    }
+
+    /// The highest of each quorum; nil if the connection's setting is the only one.
+    private func strictest(_ settings: [ConsistencyOverride]) -> ConsistencyOverride? {
+        guard var result = settings.last, settings != [consistency] else { return nil }
+        let n = desk.host.topology.n
+        let resolved = settings.map {
+            (wanted: $0.quorums, all: desk.rules.strictest($0, of: [[]]))
+        }
+        for name in Quorums.Name.allCases {
+            let counts = resolved.map { ($0.wanted[name], $0.all[name]?.count(of: n) ?? 0) }
+            result.quorums[name] = counts.max { $0.1 < $1.1 }?.0
+        }
+        return result
     }
 
     /// Checks permissions again, since they may have changed after a command was queued. As in
@@ -283,11 +254,11 @@ struct TransactionCommands: CommandHandler {
             state.execution = running
             switch step {
             case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
-            case .transaction(let part): begin(part, .slot(part.places))
+            case .transaction(let part): begin(part)
             case .command(let index):
                 state.execution?.expect(.command(index))
                 let words = running.commands[index].words
-                session.perform(MartletCommands.Invocation.interpret(arguments: words))
+                session.perform(.interpret(arguments: words), ArgumentList(words))
             case nil: break
             }
         }

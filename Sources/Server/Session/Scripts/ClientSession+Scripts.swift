@@ -28,14 +28,14 @@ extension ClientSession {
 
     /// The plan for a part of a `MULTI` block that has scripts.
     func plan(
-        withScripts part: AtomicBlock.Part, watches: [(key: TransactionKey, version: Int64)]
+        withScripts part: AtomicBlock.Part, _ consistency: ConsistencyOverride?
     ) -> MultiKeyPlan {
         let transaction = beginScriptTransaction()
         var items = part.items
         for (index, call) in part.scripts { items[index] = .script(transaction.body(for: call)) }
         return transaction.plan(
-            CommandList(items, watches: watches), keys: part.keys + watches.map(\.key),
-            mayWrite: part.mayWrite)
+            CommandList(items, watches: part.watches), keys: Array(part.keys),
+            mayWrite: part.mayWrite, consistency: consistency)
     }
 
     /// A script runs alone, so the session's next plan is the script's.

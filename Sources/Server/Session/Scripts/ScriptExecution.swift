@@ -36,6 +36,8 @@ final class ScriptExecution {
     private var run: ScriptRun?
     /// The command on keys that the script waits for.
     private var command: CommandRun?
+    /// Whether a call that can write or publish has succeeded.
+    private var hasCalledWrite = false
     /// What the run is resumed with.
     private var reply: Reply?
     /// The command that is being run, for the statistics.
@@ -121,9 +123,11 @@ final class ScriptExecution {
 
     /// The script's writes are committed, so its error must not make a client send it again.
     private func ownError(_ text: String) -> Reply {
+        let text = ErrorLine.defusing(text)
         let line = ErrorLine(text)
-        guard Self.retriedCodes.contains(line.code) else {
-            return .error(ErrorLine.defusing(text))
+        let hidesEffects = line.outcome == .notDone && hasCalledWrite && transaction.hasEffects
+        guard hidesEffects || Self.retriedCodes.contains(line.code) else {
+            return .error(text)
         }
         return .error(line.code, .done, line.message)
     }
@@ -131,6 +135,9 @@ final class ScriptExecution {
     private func deliver(_ result: Reply) {
         reply = result
         guard let (id, startedNs) = current.take() else { return }
+        if !hasCalledWrite, result.errorLine?.outcome != .notDone {
+            hasCalledWrite = id.publishes || CommandTable.spec(id).flags.contains(.write)
+        }
         desk.noteAnswered(id, ns: desk.loop.now.monotonicNs &- startedNs, isError: result.isError)
     }
 

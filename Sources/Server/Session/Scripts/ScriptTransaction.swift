@@ -20,6 +20,8 @@ final class ScriptTransaction {
     let limitMs: Int
     /// Whether it waits for `ScriptDesk.admit`.
     var isInLine = false
+    /// Whether this attempt has changed a key or buffered a message.
+    private(set) var hasEffects = false
 
     private var execution: ScriptExecution?
     /// When the first script of this attempt was due to start.
@@ -53,9 +55,12 @@ final class ScriptTransaction {
     }
 
     /// The plan that runs `body`, whose scripts are from `body(for:)`.
-    func plan(_ body: any TransactionBody, keys: [TransactionKey], mayWrite: Bool) -> MultiKeyPlan {
+    func plan(
+        _ body: any TransactionBody, keys: [TransactionKey], mayWrite: Bool,
+        consistency: ConsistencyOverride? = nil
+    ) -> MultiKeyPlan {
         var options = session.transactionOptions(for: keys, runningMs: limitMs)
-        options.mayWrite = mayWrite
+        (options.mayWrite, options.consistency) = (mayWrite, consistency)
         let whole = WholeBody(owner: Confined(self, to: session.desk.loop), inner: body)
         return MultiKeyPlan(transaction: whole, options)
     }
@@ -88,6 +93,8 @@ final class ScriptTransaction {
             inner.restart()
             owner.value.reset()
         }
+
+        func noteWrites() { owner.value.hasEffects = true }
     }
 
     private func advance(_ call: ScriptCall, _ program: ScriptDesk.Program?, _ replies: [Reply])
@@ -114,7 +121,7 @@ final class ScriptTransaction {
 
     private func reset() {
         dropRun()
-        (startedNs, messages, messagesSize, result) = (nil, [], 0, nil)
+        (startedNs, messages, messagesSize, result, hasEffects) = (nil, [], 0, nil, false)
     }
 
     // MARK: Waiting and aborting
@@ -153,6 +160,7 @@ final class ScriptTransaction {
     /// Returns false if the messages exceed the memory limit.
     func buffer(_ message: ChannelMessage) -> Bool {
         messages.append(message)
+        hasEffects = true
         messagesSize += message.channel.name.count + message.payload.count + Self.messageOverhead
         return messagesSize <= session.desk.configuration.scriptMemoryBytesMax
     }
