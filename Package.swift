@@ -22,8 +22,40 @@ let strict: [SwiftSetting] =
 let optimised: [SwiftSetting] =
     [.unsafeFlags(["-cross-module-optimization"], .when(configuration: .release))]
 
+/// The folders of `Sources`, and the targets in each.
+let groups: [String: [String]] = [
+    "Base": ["Essentials", "HashSlots", "Hashing", "Injection", "Logging", "MartletBuild"],
+    "Model": ["Causality", "Objects", "Records"],
+    "Protocol": ["PeerProtocol", "RDB", "RESP"],
+    "Cluster": ["Consensus", "ControlPlane", "Membership", "Placement"],
+    "Data": [
+        "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "Jobs", "Replication",
+    ],
+    "Node": ["Admin", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS"],
+    "Client": ["MartletClient", "MartletClientFoundation"],
+    "Simulation": ["Histories", "Simulator"],
+    "Programs": ["martlet", "martlet-bench", "martlet-dump", "martlet-sim", "martletctl"],
+    "C": [
+        "CCrypto", "CLinux", "CLua", "CMicroHTTPD", "CRocksDB", "CRocksDBEvents", "CUV", "CXXHash",
+        "CZlib",
+    ],
+]
+
+func sources(_ folder: String) -> String {
+    guard let group = groups.first(where: { $0.value.contains(folder) })?.key else {
+        fatalError("add \(folder) to `groups`")
+    }
+    return "Sources/\(group)/\(folder)"
+}
+
+/// `Tests` mirrors `Sources`. Tests of no single target are in `Tests/System`.
+func testSources(_ folder: String) -> String {
+    let group = groups.first { $0.value.contains { $0 + "Tests" == folder } }?.key
+    return "Tests/\(group ?? "System")/\(folder)"
+}
+
 /// The name of the target in a folder. Target names are global in a package graph, so each of ours
-/// begins with "Martlet": `Sources/Logging` is the module `MartletLogging`.
+/// begins with "Martlet": `Sources/Base/Logging` is the module `MartletLogging`.
 func module(_ folder: String) -> String {
     folder.lowercased().hasPrefix("martlet") ? folder : "Martlet" + folder
 }
@@ -34,7 +66,7 @@ func modules(_ folders: [String]) -> [Target.Dependency] {
 
 func system(_ folder: String, pkgConfig: String? = nil, package: String) -> Target {
     .systemLibrary(
-        name: module(folder), path: "Sources/\(folder)", pkgConfig: pkgConfig,
+        name: module(folder), path: sources(folder), pkgConfig: pkgConfig,
         providers: [.apt([package])])
 }
 
@@ -43,19 +75,20 @@ func system(_ folder: String, pkgConfig: String? = nil, package: String) -> Targ
 /// is anything looked at while a program runs.
 func shared(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
-        name: module(folder), dependencies: modules(dependencies), path: "Sources/\(folder)",
+        name: module(folder), dependencies: modules(dependencies), path: sources(folder),
         swiftSettings: portable)
 }
 
 func library(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
-        name: module(folder), dependencies: modules(dependencies), path: "Sources/\(folder)",
+        name: module(folder), dependencies: modules(dependencies), path: sources(folder),
         swiftSettings: strict + optimised)
 }
 
 func program(_ folder: String, _ dependencies: [String]) -> Target {
     .executableTarget(
-        name: folder, dependencies: modules(dependencies), swiftSettings: strict + optimised)
+        name: folder, dependencies: modules(dependencies), path: sources(folder),
+        swiftSettings: strict + optimised)
 }
 
 /// Injected bugs exist in debug builds, and in release builds made with `MARTLET_INJECTED_BUGS` in
@@ -96,14 +129,14 @@ let plain: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .rele
 /// - Parameter data: folders of text that tests read where they lie.
 func tests(_ folder: String, _ dependencies: [String], data: [String] = []) -> Target {
     .testTarget(
-        name: folder, dependencies: modules(dependencies), exclude: data,
+        name: folder, dependencies: modules(dependencies), path: testSources(folder), exclude: data,
         swiftSettings: strict + plain)
 }
 
 /// What test targets share. It stands beside them, and the product uses nothing of it.
 func support(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
-        name: module(folder), dependencies: modules(dependencies), path: "Tests/\(folder)",
+        name: module(folder), dependencies: modules(dependencies), path: "Tests/Support/\(folder)",
         swiftSettings: strict)
 }
 
@@ -115,7 +148,7 @@ let rocksDB =
     ? ["rocksdb", "lz4", "zstd", "xxhash"]
     : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
 
-/// Lua is linked statically, so that `Sources/CLua` can replace cjson's buffer and wrap the
+/// Lua is linked statically, so that `Sources/C/CLua` can replace cjson's buffer and wrap the
 /// `sprintf` family. `-z now` keeps a script from being suspended inside the dynamic loader.
 let luaLibraries = [":liblua5.1-cjson.a", ":liblua5.1-bitop.a", ":liblua5.1.a", "crypto", "m"]
 let luaLinkerFlags =
@@ -141,10 +174,10 @@ let package = Package(
         system("CRocksDB", package: "librocksdb-dev"),
         // What the C API of RocksDB leaves out.
         .target(
-            name: module("CRocksDBEvents"), path: "Sources/CRocksDBEvents",
+            name: module("CRocksDBEvents"), path: sources("CRocksDBEvents"),
             linkerSettings: rocksDB.map { .linkedLibrary($0) }),
         // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
-        .target(name: module("CLua"), path: "Sources/CLua", linkerSettings: lua),
+        .target(name: module("CLua"), path: sources("CLua"), linkerSettings: lua),
         system("CLinux", package: "libc6-dev"),
         system("CUV", pkgConfig: "libuv", package: "libuv1-dev"),
         system("CXXHash", pkgConfig: "libxxhash", package: "libxxhash-dev"),
@@ -162,10 +195,10 @@ let package = Package(
         library("MartletBuild", ["Essentials"]).using(plugin: "MartletCommitPlugin"),
         .plugin(
             name: "MartletCommitPlugin", capability: .buildTool(),
-            path: "tools/MartletCommitPlugin", exclude: ["record-commit.sh"]),
+            path: "tools/lib/build/MartletCommitPlugin", exclude: ["record-commit.sh"]),
         .plugin(
             name: "MartletEmbedPlugin", capability: .buildTool(),
-            path: "tools/MartletEmbedPlugin", exclude: ["embed.sh"]),
+            path: "tools/lib/build/MartletEmbedPlugin", exclude: ["embed.sh"]),
         // Layer 1: pure.
         library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),

@@ -1,0 +1,78 @@
+extension Setting {
+    static let security: [Setting] = [
+        Setting(
+            .security, "password", aliases: ["requirepass"], \.password, Password(), default: "",
+            isChangeable: true, agreement: .same,
+            "password of the default user",
+            """
+            Clients send it with AUTH or HELLO, HTTP clients as `Authorization: Bearer PASSWORD` or
+            with Basic authentication. If it is empty, the default user needs no password, unless
+            ACL SETUSER has given it one. Use 'password-file' or the configuration file: every user
+            of the machine can read the command line. Redis' name 'requirepass' is accepted too.
+            """),
+        Setting(
+            .security, "password-file", \.passwordFile,
+            BoundedText(range: 0...4000, placeholder: "FILE"),
+            default: "",
+            "file whose first line is the password",
+            """
+            An alternative to 'password', for mounted secrets. It is read once, at startup, and must
+            not be empty. CONFIG REWRITE never copies the password into the configuration file.
+            """),
+        Setting(
+            .security, "cluster-secret", \.clusterSecret, SharedKey(), default: "",
+            agreement: .same,
+            "shared secret with which nodes authenticate each other",
+            """
+            Each side of a peer connection proves that it knows the secret, which is never sent.
+            Without one, any program that reaches 'peer-listen' can read and write all data.
+            """),
+        Setting(
+            .security, "cluster-secret-file", \.clusterSecretFile,
+            BoundedText(range: 0...4000, placeholder: "FILE"), default: "",
+            "file whose first line is the cluster secret",
+            """
+            An alternative to 'cluster-secret'; it works like 'password-file'.
+            """),
+        Setting(
+            .security, "protected-mode", \.isProtected, Flag(), default: "yes",
+            "require secrets on addresses that other machines can reach",
+            """
+            With yes, the node does not start if 'listen' or 'admin-listen' is reachable from other
+            machines and 'password' is empty, or if 'peer-listen' is and 'cluster-secret' is empty.
+            Use no only on a network that is itself protected.
+            """),
+        Setting(
+            .security, "acl-recovery", \.isRecoveringACL, Flag(), default: "no",
+            "ignore the ACL rules of the default user on this node",
+            """
+            For an operator who is locked out. With yes, the default user is enabled on this node,
+            has all permissions, and authenticates with 'password' only. Repair the users with ACL
+            SETUSER, then restart the node without this setting.
+            """),
+        Setting(
+            .security, "acllog-max-len", \.aclLogEntriesMax, Count(0...10_000), default: "128",
+            isChangeable: true,
+            "how many entries ACL LOG keeps",
+            """
+            ACL LOG lists this node's denied commands and failed logins. The oldest are dropped.
+            """),
+        Setting(
+            .security, "audit-log", \.auditLogPath,
+            BoundedText(range: 0...4000, placeholder: "FILE"),
+            default: "",
+            "the file for administrative actions, failed logins and denied requests",
+            """
+            One line per event, in 'log-format'. If it is empty, the lines go to the standard error,
+            whatever 'log-level' is. The file is opened for each write, so it can be rotated by
+            renaming it.
+            """),
+        Setting(
+            .security, "flush", \.allowsFlush, Flag(), default: "no", isChangeable: true,
+            "allow FLUSHALL and FLUSHDB",
+            """
+            Both commands delete all data on all nodes. With no, they return an error, and so
+            does a DKEYS DELETE whose pattern has no literal character.
+            """),
+    ]
+}

@@ -1,1 +1,0 @@
-../../../Sources/Platform/SeenMutex.swift

@@ -1,0 +1,1 @@
+../../../../Sources/Node/Platform/SeenMutex.swift

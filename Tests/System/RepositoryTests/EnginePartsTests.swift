@@ -1,0 +1,83 @@
+import Testing
+
+/// The folders of Engine are layered as if they were targets.
+@Suite struct EnginePartsTests {
+    /// Each part, with the parts below it.
+    private static let below = [
+        "ShardCore": [],
+        "ReplicaStore": ["ShardCore"],
+        "Coordination": ["ShardCore", "ReplicaStore"],
+        "Maintenance": ["ShardCore", "ReplicaStore"],
+        "Blocking": ["ShardCore", "ReplicaStore"],
+        "DataPlane": ["ShardCore", "ReplicaStore", "Coordination", "Maintenance", "Blocking"],
+    ]
+
+    private struct Part {
+        var topLevel: Set<String> = []
+        var nested: Set<String> = []
+        var extended: Set<String> = []
+        var named: Set<String> = []
+    }
+
+    private static let parts = Repository.sources.filter { $0.target == "Engine" }
+        .reduce(into: [String: Part]()) { parts, file in
+            let name = String(file.path.split(separator: "/")[3])
+            for line in file.codeLines { read(line, into: &parts[name, default: Part()]) }
+        }
+
+    private static func read(_ line: String, into part: inout Part) {
+        let words = line.utf8.split { $0 < 48 || 58...64 ~= $0 || 91...94 ~= $0 || $0 > 122 }
+        var previous = ""
+        for word in words.map({ String(decoding: $0, as: UTF8.self) }) {
+            defer { previous = word }
+            guard word.first?.isUppercase == true else { continue }
+            part.named.insert(word)
+            if previous == "extension" { part.extended.insert(word) }
+            guard ["struct", "enum", "class", "protocol", "typealias"].contains(previous) else {
+                continue
+            }
+            if line.hasPrefix(" ") { part.nested.insert(word) } else { part.topLevel.insert(word) }
+        }
+    }
+
+    @Test func `a part names only its own types and those of lower parts`() {
+        #expect(Set(Self.parts.keys) == Set(Self.below.keys))
+        for (name, part) in Self.parts {
+            for (other, theirs) in Self.parts
+            where other != name && Self.below[name]?.contains(other) != true {
+                let used = part.named.subtracting(part.nested).intersection(theirs.topLevel)
+                #expect(used.isEmpty, "\(name) names types of \(other)")
+            }
+        }
+    }
+
+    @Test func `a part extends no type of another`() {
+        for (name, part) in Self.parts {
+            for (other, theirs) in Self.parts where other != name {
+                #expect(part.extended.intersection(theirs.topLevel) == [], "in \(name)")
+            }
+        }
+    }
+
+    @Test func `the store knows neither commands nor peers' messages`() throws {
+        let store = try #require(Self.parts["ReplicaStore"])
+        let foreign = ["MartletCommands", "MartletRESP", "MartletPeerProtocol", "FlightTable"]
+        #expect(store.named.intersection(foreign) == [])
+    }
+
+    /// The hook comes first in an `if` of its own, so the correct rule reads without it.
+    @Test func `injected bugs have one form`() {
+        let pure = LayerTable().pure.filter { $0 != "Injection" }
+        let form = /^ *if injected\(\.\w+\)(?:,.*| \{.*)$/
+        for file in Repository.sources where pure.contains(file.target) {
+            for (index, line) in file.codeLines.enumerated()
+            where line.utf8.split(separator: 0x28).contains(where: Self.endsInHook) {
+                #expect(line.contains(form), "\(file.path):\(index + 1)")
+            }
+        }
+    }
+
+    private static func endsInHook(_ piece: Substring.UTF8View) -> Bool {
+        piece.suffix(8).elementsEqual("injected".utf8)
+    }
+}

@@ -1,0 +1,209 @@
+# Tests of config/prometheus-alerts.yml for `promtool test rules`. The job martlet-good is healthy
+# and must raise no alert. The job martlet-bad has every fault.
+rule_files: [../../../config/prometheus-alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="martlet-good"}'
+        values: 1x19 0
+      - series: 'up{job="martlet-bad"}'
+        values: 0x20
+      - series: 'martlet_ready{job="martlet-good"}'
+        values: 1x17 0x2
+      - series: 'martlet_ready{job="martlet-bad"}'
+        values: 0x20
+      - series: 'martlet_partitions_unavailable{job="martlet-good"}'
+        values: 0x20
+      - series: 'martlet_partitions_unavailable{job="martlet-bad"}'
+        values: 4x20
+      - series: 'martlet_peer_reachable{job="martlet-good", node="2"}'
+        values: 1x20
+      - series: 'martlet_peer_reachable{job="martlet-bad", node="2"}'
+        values: 0x20
+      - series: 'martlet_consensus_leader{job="martlet-good"}'
+        values: 2x20
+      - series: 'martlet_consensus_leader{job="martlet-bad"}'
+        values: 0x20
+      - series: 'martlet_unclean_starts_total{job="martlet-good"}'
+        values: 1x20
+      - series: 'martlet_unclean_starts_total{job="martlet-bad"}'
+        values: 1x10 2x9
+      - series: 'martlet_commands_total{job="martlet-good"}'
+        values: 0+1000x20
+      - series: 'martlet_commands_total{job="martlet-bad"}'
+        values: 0+1000x20
+      - series: 'martlet_error_replies_total{job="martlet-good", code="NOQUORUM"}'
+        values: 0+5x20
+      - series: 'martlet_error_replies_total{job="martlet-bad", code="NOQUORUM"}'
+        values: 0+20x20
+      - series: 'martlet_error_replies_total{job="martlet-good", code="ERR"}'
+        values: 0+500x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-good", le="0.131072"}'
+        values: 0+100x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-bad", le="0.131072"}'
+        values: 0+90x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-good", le="0.524288"}'
+        values: 0+100x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-bad", le="0.524288"}'
+        values: 0+100x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-good", le="+Inf"}'
+        values: 0+100x20
+      - series: 'martlet_command_duration_seconds_bucket{job="martlet-bad", le="+Inf"}'
+        values: 0+100x20
+      - series: 'martlet_overload_refusals_total{job="martlet-good"}'
+        values: 7x20
+      - series: 'martlet_overload_refusals_total{job="martlet-bad"}'
+        values: 0+7x20
+      - series: 'martlet_client_rejections_total{job="martlet-good"}'
+        values: 7x20
+      - series: 'martlet_client_rejections_total{job="martlet-bad"}'
+        values: 0+1x20
+      - series: 'martlet_clock_refusals_total{job="martlet-good"}'
+        values: 7x20
+      - series: 'martlet_clock_refusals_total{job="martlet-bad"}'
+        values: 0+1x20
+      - series: 'martlet_disk_state{job="martlet-good"}'
+        values: 0x20
+      - series: 'martlet_disk_state{job="martlet-bad"}'
+        values: 1x20
+      - series: 'martlet_disk_size_bytes{job="martlet-good"}'
+        values: 1000x40
+      - series: 'martlet_disk_size_bytes{job="martlet-bad"}'
+        values: 1000x40
+      - series: 'martlet_disk_free_bytes{job="martlet-good"}'
+        values: 250x40
+      - series: 'martlet_disk_free_bytes{job="martlet-bad"}'
+        values: 250-1x40
+      - series: 'martlet_storage_damaged{job="martlet-good"}'
+        values: 0x20
+      - series: 'martlet_storage_damaged{job="martlet-bad"}'
+        values: 1x20
+      - series: 'martlet_corrupt_records_total{job="martlet-good"}'
+        values: 3x20
+      - series: 'martlet_corrupt_records_total{job="martlet-bad"}'
+        values: 0+1x20
+      - series: 'martlet_storage_background_errors_total{job="martlet-good"}'
+        values: 0x20
+      - series: 'martlet_storage_background_errors_total{job="martlet-bad"}'
+        values: 0+1x20
+      - series: 'martlet_storage_writes_stopped{job="martlet-good"}'
+        values: 0x11 1 0x7
+      - series: 'martlet_storage_writes_stopped{job="martlet-bad"}'
+        values: 1x20
+      - series: 'martlet_hint_age_seconds{job="martlet-good", node="2"}'
+        values: 0+60x20
+      - series: 'martlet_hint_age_seconds{job="martlet-bad", node="2"}'
+        values: 3600+60x20
+      - series: 'martlet_hints_dropped_total{job="martlet-good"}'
+        values: 7x20
+      - series: 'martlet_hints_dropped_total{job="martlet-bad"}'
+        values: 0+1x20
+      - series: 'martlet_anti_entropy_age_seconds{job="martlet-good", node="2"}'
+        values: 300x20
+      - series: 'martlet_anti_entropy_age_seconds{job="martlet-bad", node="2"}'
+        values: 3600+60x20
+      - series: 'martlet_tombstones_age_seconds{job="martlet-good"}'
+        values: 300x20
+      - series: 'martlet_tombstones_age_seconds{job="martlet-bad"}'
+        values: 86400+60x20
+      - series: 'martlet_logs_stuck{job="martlet-good", shard="0"}'
+        values: 0x19 1
+      - series: 'martlet_logs_stuck{job="martlet-bad", shard="0"}'
+        values: 0x15 1x5
+      - series: 'martlet_partitions_moving{job="martlet-good"}'
+        values: 2x70
+      - series: 'martlet_partitions_moving{job="martlet-bad"}'
+        values: 2x70
+      - series: 'martlet_topology_epoch{job="martlet-good"}'
+        values: 5+1x70
+      - series: 'martlet_topology_epoch{job="martlet-bad"}'
+        values: 5x70
+      - series: 'martlet_build_info{job="martlet-good", commit="a"}'
+        values: 1x20
+      - series: 'martlet_build_info{job="martlet-bad", commit="a"}'
+        values: 1x20
+      - series: 'martlet_build_info{job="martlet-good", commit="b"}'
+        values: 1x5
+      - series: 'martlet_build_info{job="martlet-bad", commit="b"}'
+        values: 1x20
+      - series: 'martlet_tls_certificate_expiry_timestamp_seconds{job="martlet-good", certificate="node"}'
+        values: 3000000x20
+      - series: 'martlet_tls_certificate_expiry_timestamp_seconds{job="martlet-bad", certificate="node"}'
+        values: 600000x20
+    promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="MartletNodeDown", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletNodeNotReady", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletPartitionsUnavailable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletPeerUnreachable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletNoLeader", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletNodeCrashed", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletRequestsFailing", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletHighLatency", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletLoadShedding", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletConnectionsRejected", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletClockSkew", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletDiskFull", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletDiskFilling", alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletDataCorruption", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletStorageErrors", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletWriteStall", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletHintsOld", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletHintsDropped", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletRepairOverdue", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletTombstonesOld", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletPartitionLogStuck", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletRebalanceStalled", alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletMixedBuilds", alertstate="pending"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletCertificateExpiring", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletCertificateExpiryImminent", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
