@@ -26,10 +26,11 @@ let optimised: [SwiftSetting] =
 let groups: [String: [String]] = [
     "Base": ["Essentials", "HashSlots", "Hashing", "Injection", "Logging", "MartletBuild"],
     "Model": ["Causality", "Objects", "Records"],
-    "Protocol": ["PeerProtocol", "RDB", "RESP"],
+    "Protocol": ["PeerProtocol", "RDB", "RESP", "ScriptInterface"],
     "Cluster": ["Consensus", "ControlPlane", "Membership", "Placement"],
     "Data": [
         "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "Jobs", "Replication",
+        "Sessions",
     ],
     "Node": ["Admin", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS"],
     "Client": ["MartletClient", "MartletClientFoundation"],
@@ -208,6 +209,7 @@ let package = Package(
         library("Objects", ["Causality", "Essentials", "Hashing"]),
         library("Records", ["Essentials", "Hashing", "Placement"]),
         library("RDB", ["Essentials", "Objects"]),
+        library("ScriptInterface", ["RESP"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
         library("Consensus", ["Essentials", "Injection"]),
@@ -240,11 +242,18 @@ let package = Package(
                 "Causality", "Commands", "Engine", "Essentials", "Membership", "Objects",
                 "Placement", "RESP", "Records",
             ]),
+        library(
+            "Sessions",
+            [
+                "AccessControl", "Commands", "Engine", "Essentials", "HashSlots", "Hashing",
+                "Injection", "Jobs", "Membership", "PeerProtocol", "Placement", "RDB", "RESP",
+                "Records", "ScriptInterface",
+            ]),
         // Edges.
         shared("TLS"),
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials", "TLS"]),
         library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
-        library("Scripting", ["CLua", "Essentials", "RESP"]),
+        library("Scripting", ["CLua", "Essentials", "RESP", "ScriptInterface"]),
         library("Logging", ["Essentials", "Platform"]),
         library(
             "Settings",
@@ -262,23 +271,18 @@ let package = Package(
         library(
             "Server",
             [
-                "AccessControl",
-                "Admin", "AntiEntropy", "Backups", "Causality", "Commands", "Consensus",
-                "ControlPlane", "Engine",
-                "Essentials", "HashSlots", "Hashing", "Jobs",
+                "AccessControl", "Admin", "AntiEntropy", "Backups", "Causality", "Commands",
+                "Consensus", "ControlPlane", "Engine", "Essentials", "HashSlots", "Hashing", "Jobs",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
-                "Platform", "RDB", "RESP",
-                "Records", "Scripting", "Settings", "Storage", "TLS",
+                "Platform", "RESP", "Records", "ScriptInterface", "Scripting", "Sessions",
+                "Settings", "Storage", "TLS",
             ]),
         library(
             "Simulator",
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
-                "Essentials",
-                "Hashing",
-                "Histories", "Injection", "Jobs", "Membership", "Objects", "PeerProtocol",
-                "Placement", "RESP",
-                "Records",
+                "Essentials", "Hashing", "Histories", "Injection", "Jobs", "Membership", "Objects",
+                "PeerProtocol", "Placement", "RESP", "Records", "ScriptInterface", "Sessions",
             ]
         ).skippingExclusivityChecks(),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
@@ -342,19 +346,24 @@ let package = Package(
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
-                "RESP", "Records", "Replication", "Simulator",
-                "Storage",
+                "RESP", "Records", "Replication", "Sessions", "Simulator",
             ], data: ["Scenarios"]),
         tests(
             "JobsTests",
             ["Commands", "Essentials", "Jobs", "Placement", "RESP", "Records", "Simulator"]),
+        tests(
+            "SessionsTests",
+            [
+                "Commands", "Engine", "Essentials", "Jobs", "Membership", "PeerProtocol",
+                "Placement", "RESP", "Records", "Scripting", "Sessions",
+            ]),
         tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(
             "StorageTests",
             ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
-        tests("ScriptingTests", ["RESP", "Scripting"]),
+        tests("ScriptingTests", ["RESP", "ScriptInterface", "Scripting"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
         tests(
@@ -367,9 +376,9 @@ let package = Package(
             "ServerTests",
             [
                 "Admin", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
-                "Essentials", "Jobs", "Logging",
-                "Membership", "Objects", "PeerProtocol", "Placement", "Platform", "RDB", "RESP",
-                "Records", "Server", "Settings", "Storage", "TestStorage", "TestSupport",
+                "Essentials", "Membership", "Objects", "PeerProtocol", "Placement", "RDB", "RESP",
+                "Records", "Server", "Sessions", "Settings", "Storage", "TestStorage",
+                "TestSupport",
             ]),
         tests(
             "MartletClientTests",

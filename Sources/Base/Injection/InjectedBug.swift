@@ -296,6 +296,21 @@ public enum InjectedBug: CaseIterable, Sendable {
     /// Quorums that are lowered with n apply before the replica set has shrunk.
     case lowersQuorumsEarly
 
+    /// A command that stores onto its only source runs without a transaction.
+    case skipsRepeatedKeys
+    /// A command under `DCALL ONCE` runs without a transaction.
+    case skipsTransactionOnce
+    /// A command without keys ends the transaction of its `MULTI` block.
+    case splitsBlocks
+    /// A script's error after a write says that nothing was done.
+    case hidesScriptWrites
+    /// A coordinator stores a write although too many replicas are known to be full.
+    case storesRefusedWrites
+    /// A key's home publishes `expired` without asking the other replicas.
+    case publishesOwnExpiry
+    /// A purge does not wait for a transaction that may extend an expired key's TTL.
+    case purgesHeldKeys
+
     // MARK: Raft
 
     /// Only the term of a vote is persisted, so a restarted node votes again.

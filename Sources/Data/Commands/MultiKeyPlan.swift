@@ -2,7 +2,7 @@ public import MartletPlacement
 public import MartletRESP
 
 /// A command on several keys, as a state machine that issues single-key requests.
-protocol MultiKeyCommand: Sendable {
+public protocol MultiKeyCommand: Sendable {
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step
 
@@ -40,26 +40,26 @@ protocol MultiKeyCommand: Sendable {
     /// Whether it only wraps a single-key command; false by default.
     var isSingleOperation: Bool { get }
 
-    /// The transaction that it is or wraps; nil by default.
-    var transaction: Transaction? { get }
+    /// Whether it is or wraps a transaction's driver; false by default.
+    var isTransaction: Bool { get }
 
     /// Tells the command its connection's database, before the first step. Most need not know.
     mutating func select(_ database: Database)
 }
 
 extension MultiKeyCommand {
-    var runsAlone: Bool { true }
-    var writesBlindly: Bool { false }
-    var outlivesClient: Bool { false }
-    var handlesErrors: Bool { false }
-    var wrongTypeReply: Reply? { nil }
-    var namedDatabase: Database? { nil }
-    var wait: BlockingWait? { nil }
-    var mayRunInTransaction: Bool { true }
-    var keysOfAttempt: [[UInt8]] { [] }
-    var isSingleOperation: Bool { false }
-    var transaction: Transaction? { nil }
-    func select(_: Database) {}
+    public var runsAlone: Bool { true }
+    public var writesBlindly: Bool { false }
+    public var outlivesClient: Bool { false }
+    public var handlesErrors: Bool { false }
+    public var wrongTypeReply: Reply? { nil }
+    public var namedDatabase: Database? { nil }
+    public var wait: BlockingWait? { nil }
+    public var mayRunInTransaction: Bool { true }
+    public var keysOfAttempt: [[UInt8]] { [] }
+    public var isSingleOperation: Bool { false }
+    public var isTransaction: Bool { false }
+    public func select(_: Database) {}
 }
 
 private struct FixedReply: MultiKeyCommand {
@@ -97,7 +97,7 @@ public struct MultiKeyPlan: Sendable {
     private var isWriting = false
     private var hasWritten = false
 
-    init(_ command: any MultiKeyCommand) { self.command = command }
+    public init(_ command: any MultiKeyCommand) { self.command = command }
 
     /// A plan that makes no request.
     public init(replying reply: Reply) { command = FixedReply(reply: reply) }
@@ -121,30 +121,24 @@ public struct MultiKeyPlan: Sendable {
     public var mayRunInTransaction: Bool { command.mayRunInTransaction }
 
     /// The keys of a blocking command whose attempts must each be atomic.
-    var keysOfAttempt: [[UInt8]] { command.keysOfAttempt }
+    public var keysOfAttempt: [[UInt8]] { command.keysOfAttempt }
 
     /// Whether it wraps a single-key command, as `DCALL` can.
-    var isSingleOperation: Bool { command.isSingleOperation }
+    public var isSingleOperation: Bool { command.isSingleOperation }
 
-    /// The transaction that it is or wraps.
-    public var transaction: Transaction? { command.transaction }
+    /// Whether it is or wraps a transaction's driver.
+    public var isTransaction: Bool { command.isTransaction }
 
-    public var isTransaction: Bool { transaction != nil }
+    /// The command without its `DCALL ONCE`.
+    public var innerCommand: any MultiKeyCommand {
+        (command as? IdempotentCall)?.plan.command ?? command
+    }
 
-    /// The same command as a transaction. The token of `DCALL ONCE` is claimed outside it.
-    public func inTransaction(
-        named name: String, in database: Database, _ options: Transaction.Options
-    ) -> MultiKeyPlan {
-        if var call = command as? IdempotentCall {
-            call.plan = call.plan.inTransaction(named: name, in: database, options)
-            return MultiKeyPlan(call)
-        }
-        guard let body = CommandRun(.plan(self), named: name, in: database) else {
-            fatalError("\(name) cannot run in a transaction")
-        }
-        var options = options
-        options.consistency = consistency
-        return MultiKeyPlan(transaction: body, options)
+    /// Replaces the plan, but keeps its `DCALL ONCE` around the result.
+    public func mapInner(_ transform: (MultiKeyPlan) -> MultiKeyPlan) -> MultiKeyPlan {
+        guard var call = command as? IdempotentCall else { return transform(self) }
+        call.plan = transform(call.plan)
+        return MultiKeyPlan(call)
     }
 
     /// Gives the token of `DCALL ONCE` to a user. Call before the first step.

@@ -54,7 +54,7 @@ extension Operation {
         guard case .run(let inner, let command) = step.kind, case .array(let parts) = reply,
             parts.count == 2
         else { return nil }
-        if command == "exec" { return .array([CommandList.repliesTooLarge, parts[1]]) }
+        if command == "exec" { return .array([TransactionStep.repliesTooLarge, parts[1]]) }
         return inner.substitute(for: parts[0], sizeMax: sizeMax).map { .array([$0, parts[1]]) }
     }
 }

@@ -1,5 +1,6 @@
 internal import MartletCLua
 internal import MartletEssentials
+internal import MartletScriptInterface
 
 /// A Lua state with its own heap and C stack, which runs one job at a time.
 @safe final class Machine {
@@ -25,7 +26,7 @@ internal import MartletEssentials
     var usesRESP3: Bool { unsafe martlet_lua_protocol(handle) == 3 }
 
     func start(
-        _ kind: martlet_lua_job_kind, _ chunk: Chunk, name: String, keys: [[UInt8]],
+        _ kind: martlet_lua_job_kind, _ chunk: ScriptChunk, name: String, keys: [[UInt8]],
         arguments: [[UInt8]], options: ScriptOptions
     ) {
         let slot = slots[chunk.key] ?? (Int32(slots.count + 1), false)

@@ -1,3 +1,5 @@
+internal import MartletScriptInterface
+
 /// The most recently used scripts, by SHA-1.
 struct ScriptCache {
     private static let countMax = 1024

@@ -1,5 +1,6 @@
 internal import MartletCLua
 internal import MartletRESP
+public import MartletScriptInterface
 
 /// Compiles Lua scripts and libraries, and starts runs of them.
 ///
@@ -8,7 +9,7 @@ internal import MartletRESP
 /// also arrive up to one slice after a run, and interrupt a system call of the same thread.
 ///
 /// Confined to one thread.
-public final class ScriptEngine {
+public final class ScriptEngine: ScriptInterpreter {
     /// `compile` and `load` hold the thread, so they get a number of half-millisecond slices.
     /// Counting slices instead of time keeps a busy machine from refusing valid code.
     private static let compileSlicesMax = 40
@@ -25,6 +26,8 @@ public final class ScriptEngine {
             return 40
         }
     }
+
+    public func sha(of body: [UInt8]) -> String { Self.sha1Hex(body) }
 
     public var cachedScriptCount: Int { cache.count }
 
@@ -49,7 +52,7 @@ public final class ScriptEngine {
             guard let line = Shebang(body) else { throw ScriptError("ERR Invalid script shebang") }
             (flags, source) = (try line.scriptFlags(), line.rest)
         }
-        let chunk = Chunk(key: sha, source: source, isLibrary: false)
+        let chunk = ScriptChunk(key: sha, source: source, isLibrary: false)
         _ = try complete(
             .compile, chunk, slicesMax: Self.compileSlicesMax,
             timeout: "ERR Error compiling script (new function): the script is too large")
@@ -68,7 +71,8 @@ public final class ScriptEngine {
         guard Shebang.isPresent(in: code) else { throw ScriptError("ERR Missing library metadata") }
         guard let line = Shebang(code) else { throw ScriptError("ERR Invalid library metadata") }
         let name = try line.libraryName()
-        let chunk = Chunk(key: "library " + Self.sha1Hex(code), source: line.rest, isLibrary: true)
+        let chunk = ScriptChunk(
+            key: "library " + Self.sha1Hex(code), source: line.rest, isLibrary: true)
         _ = try complete(
             .compile, chunk, slicesMax: Self.compileSlicesMax,
             timeout: "ERR Error compiling function: the library is too large")
@@ -85,7 +89,7 @@ public final class ScriptEngine {
     /// Nothing runs before the first `resume`.
     public func start(
         _ script: Script, keys: [[UInt8]], arguments: [[UInt8]], options: ScriptOptions
-    ) -> ScriptRun {
+    ) -> any ScriptCoroutine {
         let machine = pool.take()
         machine?.start(
             .script, script.chunk, name: script.sha, keys: keys,
@@ -96,7 +100,7 @@ public final class ScriptEngine {
     /// Nothing runs before the first `resume`. Each run gets fresh local variables of the library.
     public func start(
         _ function: Library.Function, keys: [[UInt8]], arguments: [[UInt8]], options: ScriptOptions
-    ) -> ScriptRun {
+    ) -> any ScriptCoroutine {
         let machine = pool.take()
         machine?.start(
             .function, function.chunk, name: function.name, keys: keys,
@@ -106,14 +110,14 @@ public final class ScriptEngine {
 
     /// Runs a job that makes no requests to its end.
     private func complete(
-        _ kind: martlet_lua_job_kind, _ chunk: Chunk, slicesMax: Int,
+        _ kind: martlet_lua_job_kind, _ chunk: ScriptChunk, slicesMax: Int,
         options: ScriptOptions = ScriptOptions(), timeout: String
     ) throws(ScriptError) -> Reply {
         let machine = pool.take()
         machine?.start(kind, chunk, name: "", keys: [], arguments: [], options: options)
         let run = ScriptRun(machine: machine, pool: pool)
         for _ in 0..<slicesMax {
-            switch run.resume() {
+            switch run.resume(with: nil) {
             case .finished(let result), .aborted(let result):
                 if case .error(let message) = result { throw ScriptError(message) }
                 return result
@@ -123,7 +127,9 @@ public final class ScriptEngine {
         throw ScriptError(timeout)
     }
 
-    private static func function(describedBy entry: Reply, in chunk: Chunk) -> Library.Function? {
+    private static func function(describedBy entry: Reply, in chunk: ScriptChunk) -> Library
+        .Function?
+    {
         guard case .array(let fields) = entry, case .bulk(let name) = fields[0],
             case .integer(let flags) = fields[1]
         else { return nil }

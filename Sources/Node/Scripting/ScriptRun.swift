@@ -1,27 +1,12 @@
 internal import MartletCLua
 internal import MartletEssentials
-public import MartletRESP
+internal import MartletRESP
+internal import MartletScriptInterface
 
-/// One execution of a script or a function. Dropping it at any step frees all that it holds.
+/// A script or a function that runs in Lua.
 ///
 /// Confined to the thread that first resumes it.
-public final class ScriptRun {
-    public enum Step: Equatable, Sendable {
-        /// Run this command and resume with its reply.
-        case call([[UInt8]])
-        /// Resume with a boolean for whether the user may run this command, or with an error.
-        case checkPermission([[UInt8]])
-        /// Resume with nil.
-        case log(LogLevel, String)
-        /// The run has used up a time slice. Resume with nil after other work.
-        case yielded
-        /// The script's result, or its own error.
-        case finished(Reply)
-        /// A limit was exceeded, so the script's writes should be discarded.
-        case aborted(Reply)
-    }
-
-    public enum LogLevel: Int64, Sendable { case debug, verbose, notice, warning }
+final class ScriptRun: ScriptCoroutine {
 
     private enum State {
         case running
@@ -44,12 +29,12 @@ public final class ScriptRun {
     }
 
     /// The bytes that the run holds.
-    public var footprint: Int { machine?.footprint ?? 0 }
+    var footprint: Int { machine?.footprint ?? 0 }
 
     /// Runs until the next step.
     ///
     /// - Precondition: The run has not ended, and `reply` is given if the last step asked for one.
-    public func resume(with reply: Reply? = nil) -> Step {
+    func resume(with reply: Reply?) -> ScriptStep {
         switch state {
         case .ended: invariant(false, "a script was resumed after its end")
         case .awaitingReply(let isPermission):
@@ -68,7 +53,7 @@ public final class ScriptRun {
             state = .awaitingReply(isPermission: true)
             return .checkPermission(command(of: machine))
         case .log:
-            let level = LogLevel(rawValue: machine.nextToken().value) ?? .warning
+            let level = ScriptStep.LogLevel(rawValue: machine.nextToken().value) ?? .warning
             return .log(level, String(decoding: machine.nextToken().bytes, as: UTF8.self))
         case .yielded: return .yielded
         case .finished:
@@ -96,7 +81,7 @@ public final class ScriptRun {
         (0..<machine.nextToken().value).map { _ in machine.nextToken().bytes }
     }
 
-    private func readResult() -> Step {
+    private func readResult() -> ScriptStep {
         guard let machine, let result = reader.readPortion(from: machine) else { return .yielded }
         pool.recycle(machine)
         self.machine = nil
@@ -104,7 +89,7 @@ public final class ScriptRun {
         return .finished(result)
     }
 
-    private func abort(_ message: String) -> Step {
+    private func abort(_ message: String) -> ScriptStep {
         machine = nil
         state = .ended
         return .aborted(.error(message))

@@ -1,3 +1,5 @@
+internal import MartletScriptInterface
+
 /// The first line of a script or a library, such as `#!lua name=locks`.
 struct Shebang {
     /// Far more than any valid line needs. It bounds the time for parsing one.

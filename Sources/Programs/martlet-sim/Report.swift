@@ -41,6 +41,7 @@ enum Report {
             text += "\nWARNING: no run saw '\(row.name)'\n"
         }
         text += judged(totals.exercise) + self.text(of: totals.exercise.pairs)
+        text += self.text(of: totals.exercise.coverage)
         let hours = Double(totals.virtualMs) / 3_600_000
         text += "\n\(Figures.grouped(totals.seeds)) seeds, "
         text += "\(Figures.decimal(hours, digits: 1)) virtual hours in "
@@ -50,6 +51,13 @@ enum Report {
 
     /// A short soak leaves hundreds of pairs out; the JSON summary names all.
     private static let pairsNamedMax = 40
+
+    private static func text(of coverage: Coverage) -> String {
+        let empty = coverage.emptyCells
+        return "\n\(Figures.grouped(empty.count)) of \(Figures.grouped(Coverage.cells.count)) "
+            + "cells of workload × mode × fault are empty\n"
+            + (empty.count > pairsNamedMax ? "" : empty.map { "  \($0)\n" }.joined())
+    }
 
     private static func text(of pairs: Pairs) -> String {
         let (all, never) = (pairs.all, pairs.neverExercised)
@@ -102,6 +110,8 @@ enum Report {
         }
         members.append(JSON.Member("pairs", .integer(totals.exercise.pairs.all.count)))
         members.append(JSON.Member("pairsNeverExercised", .array(never)))
+        members.append(
+            JSON.Member("emptyCells", .integer(totals.exercise.coverage.emptyCells.count)))
         let failed = totals.failed.map { result in
             JSON.object([
                 JSON.Member("seed", .exact(result.seed)),

@@ -34,9 +34,13 @@ struct Clients {
     private(set) var requests: [Request] = []
 
     /// Every request that comes on no `ClientConnection` has a connection of its own, which the
-    /// upper half of a number names.
-    static func origin(of number: UInt64) -> UInt64 { number << 32 }
-    static func number(of origin: UInt64) -> UInt64 { origin >> 32 }
+    /// upper half of a number names. No session's `RequestNumber` has the top bit.
+    static func origin(of number: UInt64) -> UInt64 { 1 << 63 | number << 32 }
+
+    /// Nil for a request of a session.
+    static func number(of origin: UInt64) -> UInt64? {
+        origin >> 63 == 1 ? (origin << 1) >> 33 : nil
+    }
 
     /// Numbers begin at 1.
     subscript(number: UInt64) -> Request { requests[Int(number) - 1] }

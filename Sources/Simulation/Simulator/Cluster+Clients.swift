@@ -29,36 +29,6 @@ extension Cluster {
         return number
     }
 
-    /// Runs a plan at a node, each request on a connection of its own. `done` is never called if
-    /// the node's process ends before.
-    func run(
-        _ plan: MultiKeyPlan, _ replies: [Reply] = [], at index: Int,
-        done: @escaping (MultiKeyPlan, Reply) -> Void
-    ) {
-        var plan = plan
-        switch plan.advance(replies: replies) {
-        case .later: run(plan, at: index, done: done)
-        case .finished(let reply): done(plan, reply)
-        case .requests(let requests):
-            var (replies, missing) = (
-                [Reply](repeating: .null, count: requests.count), requests.count
-            )
-            for (place, request) in requests.enumerated() {
-                let wanted = request.consistency ?? ConsistencyOverride()
-                let number = clients.add(
-                    request.arguments, at: index,
-                    terms(of: ObjectKey(request.key), wanted, at: index),
-                    sentNs: timeNs, atNs: timeNs)
-                listeners[number] = { [unowned self, plan] reply in
-                    replies[place] = reply
-                    missing -= 1
-                    if missing == 0 { run(plan, replies, at: index, done: done) }
-                }
-                send(request, number, wanted, to: index)
-            }
-        }
-    }
-
     /// On a connection of its own, to the loop of its key.
     private func send(
         _ keyRequest: KeyRequest, _ number: UInt64, _ wanted: ConsistencyOverride, to index: Int

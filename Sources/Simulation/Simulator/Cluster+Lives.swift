@@ -6,6 +6,7 @@ internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
+internal import MartletSessions
 
 /// Starts and ends of nodes.
 extension Cluster {
@@ -75,11 +76,14 @@ extension Cluster {
             book: mail.book(index, topology))
         self[index].process?.control.build = NodeBuild(
             levels: .initial...self[index].highestLevel, directoryLevel: facts.directoryLevel)
+        self[index].process?.sessions.start(
+            on: index, of: self, wasUnclean: exchange(&self[index].wasUnclean, with: true))
         agreement.noteStart(of: index, facts.consensus)
         if facts.promise?.isOpen(at: topology) ?? false { governance.holdWrites(true, at: index) }
         governance.control(.ticked, at: index)
         governance.tickDetector(index)
         tellOfDisk(index)
+        if nodes.contains(where: { $0.fullSinceNs != nil }) { announceSpace(to: index) }
         scans.takeCensus(of: index)
         mix(UInt64(index))
         observer?(.started(node: index))
@@ -102,6 +106,19 @@ extension Cluster {
             if let logs, !logs.isEmpty { post(.logsFound(logs), to: index, shard: shard) }
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
             if !gaps.isEmpty { post(.unverifiedFound(gaps), to: index, shard: shard) }
+        }
+    }
+
+    /// Tells a node which disks are below their floor. Those of odd nodes have no space at all.
+    func announceSpace(to index: Int) {
+        let low = nodes.filter { $0.fullSinceNs != nil && $0.index != index }.map(\.number)
+        let peers = FullPeers(low: low, exhausted: low.filter { $0.rawValue % 2 == 1 })
+        let isLow = self[index].fullSinceNs != nil
+        for shard in 0..<shardCount(index) {
+            post(
+                .spaceChanged(isLow: isLow, isExhausted: isLow && index % 2 == 1), to: index,
+                shard: shard)
+            if options.announcesSpace { post(.fullPeersChanged(peers), to: index, shard: shard) }
         }
     }
 
@@ -134,6 +151,9 @@ extension Cluster {
         writeBatches(index)
         _ = self[index].disk.sync(.max)
         self[index].disk.facts.trustHorizonMs = trustHorizonMs(index)
+        // Clients are not drained as in the server, so for their transactions this is a crash.
+        self[index].wasUnclean =
+            self[index].process?.sessions.hosts.contains { !$0.desk.allSessions.isEmpty } ?? false
         end(index)
     }
 
@@ -221,13 +241,13 @@ extension Cluster {
             }
         }
         if self[index].process?.raising != nil, random.oneIn(2) { governance.finishRaising(index) }
+        for host in self[index].process?.sessions.hosts ?? [] { host.breakConnections() }
         self[index].process = nil
         self[index].fuse = nil
         self[index].stall = nil
         self[index].traps = []
         resume(index)
         for number in clients.lose(at: index) { observer?(.lost(number)) }
-        breakConnections(at: index)
         mix(UInt64(index))
         observer?(.ended(node: index))
         for other in nodes.indices.map({ $0 + 1 }) where other != index {
@@ -249,6 +269,7 @@ extension Cluster {
         reigns.note(topology, atNs: timeNs)
         self[index].process?.shards[shard].topology = topology
         self[index].process?.shards[shard].rules = rules(of: topology)
+        self[index].process?.sessions.hosts[shard].desk.follow(rules(of: topology))
     }
 
     /// No actor of an earlier run is continued, whatever the disk says about it.

@@ -84,14 +84,10 @@ final class Cluster {
     var network = Network()
     var trace = Trace()
     var clients = Clients()
-    var connections: [ClientConnection] = []
+    var connectionCount = 0
     var ledger = DotLedger()
     var agreement = Agreement()
     var talk = Talk()
-    /// What nodes ask each other to carry out, and what is done with the reply. Looked up and never
-    /// iterated.
-    var calls: [UInt64: (Reply?) -> Void] = [:]
-    var lastCall: UInt64 = 0
     /// Who waits for a reply besides its client. Looked up and never iterated.
     var listeners: [UInt64: (Reply) -> Void] = [:]
     /// What admins were told, by their tokens.

@@ -1,9 +1,11 @@
+internal import MartletCommands
 internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletJobs
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSessions
 
 /// What a simulated cluster is like.
 struct ClusterOptions {
@@ -58,6 +60,18 @@ struct ClusterOptions {
     var builds: [FeatureLevel]?
     /// The level at which the cluster is founded.
     var featureLevel = FeatureLevel.initial
+
+    /// Whether nodes learn at once that a peer is full, or only by its refusals.
+    var announcesSpace = false
+    /// The setting `notify-keyspace-events`.
+    var keyEventClasses: KeyEventClasses = []
+
+    var sessionSettings: SessionSettings {
+        var settings = SessionSettings()
+        (settings.consistencyMode, settings.valueBytesMax) = (mode, valueSizeMax)
+        settings.requestTimeoutMs = Int(consistency.timeoutMs)
+        return settings
+    }
 
     /// Bounds that are far away in a server; nil leaves them there.
     struct Bounds {

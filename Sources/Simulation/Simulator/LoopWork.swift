@@ -12,12 +12,8 @@ enum LoopInput {
     case routed(PeerMessage, from: Int, Connection, PeerFrameHeader, arrivedNs: UInt64)
     /// An answer for a peer whose connection is on this loop.
     case answer(Connection, PeerMessage)
-    /// A client's commands have come, or may go on.
-    case commands(ClientConnection)
     /// What a worker has done, or a timer has waited for.
     case call(() -> Void)
-    /// A reply for a client whose connection is on this loop.
-    case reply(ClientConnection, sequence: UInt32, Reply)
 }
 
 /// A part of a pass. Between any two of them a process can end, and a loop stand still.
@@ -26,8 +22,6 @@ enum LoopInput {
 enum LoopWork {
     /// Handles the input at this index of `Process.Shard.inputs`.
     case receive(Int)
-    /// Begins the client's next command.
-    case takeCommand(ClientConnection)
     /// Writes what is stored so far as one batch, and tells of it.
     case commit
     /// Lets the next effect go that has waited for a batch.

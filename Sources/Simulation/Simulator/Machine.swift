@@ -26,6 +26,10 @@ final class Machine {
     var wasRestored = false
     /// Where the common clock stood when its last process ended, while the machine runs on.
     var clockMarkNs: Int64?
+    /// Whether its last process has ended without a clean stop.
+    var wasUnclean = false
+    /// Since when its disk is below the floor; nil if it has space.
+    var fullSinceNs: UInt64?
     /// Counts starts: what was planned for an earlier life does not happen.
     var life = 0
     var process: Process?
@@ -126,6 +130,7 @@ final class Machine {
 final class Process {
     /// Nil until a job needs it.
     var jobs: NodeJobs?
+    let sessions = NodeSessions()
 
     /// One data plane and its loop.
     final class Shard {
@@ -141,9 +146,8 @@ final class Process {
         /// What the pass under way has still to do, and what follows from what it did last.
         var work = FIFO<LoopWork>()
         var effects = EffectQueue()
-        /// `TransferDrill` replaces and runs it.
-        var janitor = TransactionJanitor(
-            node: NodeNumber(rawValue: 0), run: 0, loop: 0, sweeps: false)
+        /// What sessions have submitted in this pass.
+        var intake = FIFO<ShardEvent>()
         /// The cells as the data plane has stored them, written or not: for the ledger.
         var cells = CellRecords()
         /// The clocks, read once a pass; nil between passes.
@@ -152,8 +156,6 @@ final class Process {
         var clockReadNs: UInt64 = 0
         /// The loop stands still in the midst of a pass.
         var isStalled = false
-        /// Clients of this loop that have replies to be written.
-        var dirtyClients: [ClientConnection] = []
         /// What the shard's timer is set to; .max for nothing.
         var wakeNs = UInt64.max
         /// What this pass has stored so far.
@@ -195,7 +197,9 @@ final class Process {
         var hasMoreToDo: Bool { !inbox.isEmpty || !outbox.isEmpty || plane.readHasOpenBatch() }
 
         /// Whether nothing waits to be taken in or carried out.
-        var isIdle: Bool { inbox.isEmpty && work.isEmpty && effects.isEmpty && changes.isEmpty }
+        var isIdle: Bool {
+            inbox.isEmpty && work.isEmpty && effects.isEmpty && intake.isEmpty && changes.isEmpty
+        }
     }
 
     var shards: [Shard]
@@ -231,4 +235,6 @@ final class Process {
         self.clock = clock
         self.book = book
     }
+
+    deinit { sessions.release() }
 }

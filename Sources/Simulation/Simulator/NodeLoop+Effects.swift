@@ -8,6 +8,7 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSessions
 
 /// What data planes want done, carried out as the server does it.
 extension NodeLoop {
@@ -26,14 +27,17 @@ extension NodeLoop {
                 cluster.trace.note(.storage, cluster[index].name, "drop all")
             }
             state.changes.append(change)
-        case .reply, .send, .answer, .read, .scan, .bulk:
+        case .reply, .send, .answer, .read, .scan, .bulk, .keyChanged:
             leave(effect)
         case .hintNotice(let notice): note(notice, at: index)
-        // These clients send what they have to send.
-        case .heldBack: break
-        case .waitNotice(let notice): cluster.observer?(.waitNotice(notice))
-        case .recoverTransaction(let id): state.janitor.recoverForLocks(id)
-        case .keyChanged(let change, _): cluster.changes.append(change)
+        case .heldBack(let origin):
+            if Clients.number(of: origin) == nil {
+                sessions.withHost(of: origin) { $0.desk.holdBack(origin) }
+            }
+        case .waitNotice(let notice):
+            cluster.observer?(.waitNotice(notice))
+            sessions.withHost(of: notice.waiter) { $0.desk.notify(notice) }
+        case .recoverTransaction(let id): sessions.desk.recover(id)
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -109,8 +113,11 @@ extension NodeLoop {
                 upToMs: cluster.weather.loadMs * cluster[index].diskSlowness)
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
         case .bulk(let work, _): later { $0.carryOut(work) }
+        case .keyChanged(let change, _):
+            cluster.changes.append(change)
+            sessions.desk.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction, .keyChanged:
+            .heldBack, .waitNotice, .recoverTransaction:
             break
         }
     }
@@ -175,15 +182,8 @@ extension NodeLoop {
     private func deliver(
         _ reply: Reply, to origin: UInt64
     ) {
-        guard let place = ClientConnection.place(of: origin) else {
-            return cluster.answer(Clients.number(of: origin), reply)
-        }
-        let connection = cluster.connections[place.connection]
-        guard connection.loop != shard else {
-            return complete(connection, place.sequence, reply)
-        }
-        cluster.post(
-            .reply(connection, sequence: place.sequence, reply), to: index, shard: connection.loop)
+        if let number = Clients.number(of: origin) { return cluster.answer(number, reply) }
+        sessions.withHost(of: origin) { $0.complete(origin, reply) }
     }
 
     /// The connection has broken: the same as a refusal of whoever was asked.

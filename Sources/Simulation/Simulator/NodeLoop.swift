@@ -1,10 +1,13 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
+internal import MartletRESP
 internal import MartletRecords
+internal import MartletSessions
 
 /// One loop of a node's process, with the shard on it: its passes, in the server's order.
 ///
@@ -20,6 +23,8 @@ struct NodeLoop {
     let shard: Int
     let state: Process.Shard
 
+    var sessions: SessionHost { process.sessions.hosts[shard] }
+
     var place: Cluster.LoopID {
         Cluster.LoopID(node: index, life: cluster[index].life, shard: shard)
     }
@@ -29,11 +34,13 @@ struct NodeLoop {
         let machine = cluster[index]
         while machine.process === process, !state.isStalled {
             let isEffect = !state.effects.isEmpty
-            guard isEffect || !state.work.isEmpty else { return }
+            guard isEffect || !state.intake.isEmpty || !state.work.isEmpty else { return }
             guard machine.fuse == nil || cluster.step(index), machine.stall == nil || !stalls()
             else { return }
             if isEffect {
                 carryOut(state.effects.removeFirst())
+            } else if let event = state.intake.popFirst() {
+                apply(event)
             } else if let part = state.work.popFirst() {
                 perform(part)
             }
@@ -59,7 +66,6 @@ struct NodeLoop {
     ) {
         switch part {
         case .receive(let input): receive(state.inputs[input])
-        case .takeCommand(let connection): takeCommand(connection)
         case .commit: commit()
         case .release:
             guard let effect = state.pass.release() else { return }
@@ -67,8 +73,10 @@ struct NodeLoop {
             cluster.observer?(.released(place, effect))
             leave(effect)
         case .expireReplies: expireReplies()
-        case .sendFrames: cluster.mail.flushOutbox(index, shard)
-        case .answerClients: answerClients()
+        case .sendFrames:
+            if sessions.desk.feed.hasWork { sessions.desk.feed.endPass() }
+            cluster.mail.flushOutbox(index, shard)
+        case .answerClients: sessions.endPass()
         case .end: endPass()
         }
     }
@@ -82,7 +90,7 @@ struct NodeLoop {
             state.pass.wantSync()
             cluster.syncIfWanted(process, index)
         }
-        if state.hasMoreToDo { cluster.planPass(index, shard) }
+        if state.hasMoreToDo || sessions.needsPass { cluster.planPass(index, shard) }
         cluster.governance.checkAdoption(index)
         cluster.governance.checkInspections(index)
     }
@@ -104,15 +112,12 @@ struct NodeLoop {
         case .answer(let connection, let message):
             cluster.mail.sendAnswer(message, from: index, shard: shard, on: connection)
         case .call(let work): work()
-        case .commands(let connection): takeCommand(connection)
-        case .reply(let connection, let sequence, let reply):
-            complete(connection, sequence, reply)
         }
     }
 
     private func receive(_ event: ShardEvent) {
-        if case .received(.executed(let id, let bytes), _, _, _) = event {
-            return cluster.scans.endCall(id, bytes)
+        if case .received(.executed(let id, let bytes), let node, _, _) = event {
+            return sessions.desk.calls.answered(id, bytes, by: node)
         }
         switch event {
         case .written(let number):
@@ -125,7 +130,30 @@ struct NodeLoop {
         default: break
         }
         apply(event)
-        if case .ticked = event { state.work.prepend(.expireReplies) }
+        guard cluster[index].process === process else { return }
+        switch event {
+        case .ticked:
+            state.work.prepend(.expireReplies)
+            sessions.ticked()
+        case .linkOpened: sessions.desk.linkOpened()
+        case .linkClosed(let node): sessions.desk.linkClosed(to: node)
+        default: break
+        }
+    }
+
+    /// Serves a peer's request that is not about one key.
+    private func serve(_ id: UInt64, _ words: [[UInt8]], from node: Int, _ connection: Connection) {
+        let respond = { [unowned cluster, index, shard] (reply: Reply) in
+            var bytes: [UInt8] = []
+            ReplyEncoder(version: .three).encode(reply, into: &bytes)
+            cluster.mail.sendAnswer(
+                .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
+        }
+        if words.first == JobBoard.peerCommand {
+            NodeJobs.board(of: index, in: cluster)?.serve(words, done: respond)
+        } else {
+            sessions.desk.serve(words, from: cluster[node].number, done: respond)
+        }
     }
 
     /// Brings a peer's message to the shard of its key.
@@ -134,7 +162,7 @@ struct NodeLoop {
         _ header: PeerFrameHeader
     ) {
         if case .execute(let id, let arguments) = message {
-            return cluster.scans.execute(id, arguments, for: connection, index, shard)
+            return serve(id, arguments, from: node, connection)
         }
         let target = cluster.mail.shard(of: message, at: index)
         guard target != shard else {

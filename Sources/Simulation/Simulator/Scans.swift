@@ -9,15 +9,11 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSessions
 
-/// Scans: what the server's loops and workers do for them. `ScanRound` says what that is.
+/// The disk reads behind the sessions' `KeyReader`, and the clients that use it.
 struct Scans {
     unowned let cluster: Cluster
-
-    /// While it is not known how far the other members are.
-    private static let standingPauseNs: UInt64 = 2_000_000
-    /// Loop 0 has the connections of all that scan.
-    private static let loop = 0
 
     /// A client asks a node for the page of `scan` that begins with its first position. Nobody
     /// answers if the node ends.
@@ -25,45 +21,15 @@ struct Scans {
         _ scan: PageScan, _ wanted: ConsistencyOverride, at index: Int,
         done: @escaping (ScanAnswer) -> Void
     ) {
-        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: Self.loop)
-        cluster.plan(.due(place) { begin(scan, wanted, place, done: done) })
-    }
-
-    private func begin(
-        _ scan: PageScan, _ wanted: ConsistencyOverride, _ place: Cluster.LoopID,
-        retry: ScanRetry? = nil, done: @escaping (ScanAnswer) -> Void
-    ) {
-        guard let process = cluster[place.node].process else { return }
-        let shard = process.shards[Self.loop]
-        guard shard.plane.isEpochConfirmed(now: cluster.now(place.node)) else {
-            return cluster.plan(
-                .due(place) { begin(scan, wanted, place, retry: retry, done: done) },
-                inNs: Self.standingPauseNs)
-        }
-        let round = ScanRound(
-            scan, wanted, shard.rules, own: cluster[place.node].number, shard.topology
-        ) { shard.plane.canReach($0) }
-        var retry =
-            retry
-            ?? ScanRetry(
-                epoch: shard.topology.epoch, timeoutMs: cluster.options.consistency.timeoutMs,
-                now: cluster.now(place.node))
-        ScanTask(round, wanted, cluster, place) { answer in
-            guard case .failed(let reply) = answer,
-                retry.repeats(
-                    after: reply, epoch: shard.topology.epoch, now: cluster.now(place.node))
-            else { return done(answer) }
-            cluster.plan(
-                .due(place) { [retry] in begin(scan, wanted, place, retry: retry, done: done) },
-                inNs: ScanRetry.pauseMs * 1_000_000)
-        }.begin()
+        guard let host = cluster[index].process?.sessions.hosts[0] else { return }
+        host.post { host.desk.keyReader.read(scan, within: nil, wanted, done: done) }
     }
 
     /// Reads a page of a node's own records, on a worker.
-    func scanHeld(_ scan: PageScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
-        guard let topology = cluster[place.node].process?.shards[place.shard].topology,
-            let part = scan.part(heldBy: cluster[place.node].number, in: topology)
-        else { return done(.notHeld) }
+    func readPage(_ part: PageScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
+        guard let topology = cluster[place.node].process?.shards[place.shard].topology else {
+            return done(.notHeld)
+        }
         let delayNs = cluster.random.durationNs(
             upToMs: cluster.weather.loadMs * cluster[place.node].diskSlowness)
         let shards = cluster[place.node].process?.shards ?? []
@@ -81,10 +47,7 @@ struct Scans {
                     }
                     return reader.page.isDamaged ? .unreadable : .page(reader.page)
                 }
-                guard case .page(let page) = answer else { return done(answer) }
-                guard part.isHeld(by: cluster[place.node].number, in: shards[place.shard].topology)
-                else { return done(.notHeld) }
-                done(.page(scan.page(page, of: part)))
+                done(answer)
             }, inNs: delayNs)
     }
 
@@ -92,30 +55,12 @@ struct Scans {
 
     /// A client asks a node for DBSIZE.
     func count(at index: Int, done: @escaping (Int) -> Void) {
-        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: Self.loop)
-        cluster.plan(.due(place) { beginCount(place, done: done) })
+        guard let host = cluster[index].process?.sessions.hosts[0] else { return }
+        let reader = host.desk.keyReader
+        host.post { reader.count { done(reader.estimate($0, in: .zero).live) } }
     }
 
-    private func beginCount(_ place: Cluster.LoopID, done: @escaping (Int) -> Void) {
-        guard let shard = cluster[place.node].process?.shards[place.shard] else { return }
-        let partitions = shard.topology.partitioning.count
-        let others = shard.topology.members.map(\.number).filter {
-            $0 != cluster[place.node].number && shard.plane.canReach($0)
-        }
-        var round = CountRound(own: countLed(by: place.node), others: others)
-        func settle() {
-            if let total = round.total { done(total.estimate(partitions: partitions).live) }
-        }
-        settle()
-        for node in round.asked {
-            call(CountRound.question, on: Int(node.rawValue), from: place) {
-                round.noteAnswer($0, from: node)
-                settle()
-            }
-        }
-    }
-
-    private func countLed(by index: Int) -> KeyCount {
+    func countLed(by index: Int) -> KeyCount {
         let shards = cluster[index].process?.shards ?? []
         var count = KeyCount.none
         for (number, shard) in shards.enumerated() {
@@ -154,111 +99,4 @@ struct Scans {
         }
     }
 
-    // MARK: Between nodes
-
-    /// Has another node carry out a command; `done` is told within the time-out.
-    func call(
-        _ words: [[UInt8]], on node: Int, from place: Cluster.LoopID, timeoutMs: UInt64? = nil,
-        done: @escaping (Reply?) -> Void
-    ) {
-        cluster.lastCall += 1
-        let id = cluster.lastCall
-        let message = PeerMessage.execute(id: id, arguments: words)
-        guard cluster.mail.send(message, from: place.node, shard: place.shard, to: node) else {
-            return done(nil)
-        }
-        cluster.calls[id] = done
-        cluster.plan(
-            .due(place) { endCall(id, nil) },
-            inNs: (timeoutMs ?? UInt64(cluster.options.consistency.timeoutMs)) * 1_000_000)
-    }
-
-    /// - Parameter bytes: the reply; nil where none has come in time.
-    func endCall(_ id: UInt64, _ bytes: [UInt8]?) {
-        guard let done = cluster.calls.removeValue(forKey: id) else { return }
-        var parser = ReplyParser()
-        parser.append(bytes ?? [])
-        if case .reply(let reply) = parser.next() {
-            done(reply)
-        } else {
-            done(nil)
-        }
-    }
-
-    /// Carries out what another node's client asks of this one.
-    func execute(
-        _ id: UInt64, _ arguments: [[UInt8]], for connection: Connection, _ index: Int, _ shard: Int
-    ) {
-        let place = Cluster.LoopID(node: index, life: cluster[index].life, shard: shard)
-        func answer(_ reply: Reply) {
-            var bytes: [UInt8] = []
-            ReplyEncoder(version: .three).encode(reply, into: &bytes)
-            cluster.mail.sendAnswer(
-                .executed(id: id, reply: bytes), from: index, shard: shard, on: connection)
-        }
-        guard arguments != CountRound.question else { return answer(countLed(by: index).reply) }
-        if arguments.first == JobBoard.peerCommand {
-            NodeJobs.board(of: index, in: cluster)?.serve(arguments, done: answer)
-            return
-        }
-        guard let scan = try? PageScan.asked(by: arguments)
-        else { return cluster.violations.append("a node asked another for what no node asks") }
-        scanHeld(scan, place) { answer($0.reply) }
-    }
-}
-
-/// Drives one page of a scan on its node's loop.
-private final class ScanTask {
-    private var round: ScanRound
-    private let wanted: ConsistencyOverride
-    private unowned let cluster: Cluster
-    private let place: Cluster.LoopID
-    private let done: (ScanAnswer) -> Void
-
-    init(
-        _ round: ScanRound, _ wanted: ConsistencyOverride, _ cluster: Cluster,
-        _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void
-    ) {
-        self.round = round
-        self.wanted = wanted
-        self.cluster = cluster
-        self.place = place
-        self.done = done
-    }
-
-    func begin() {
-        var effects: [ScanRound.Effect] = []
-        round.begin(into: &effects)
-        run(effects)
-    }
-
-    private func apply(_ event: ScanRound.Event) {
-        var effects: [ScanRound.Effect] = []
-        round.apply(event, into: &effects)
-        run(effects)
-    }
-
-    private func run(_ effects: [ScanRound.Effect]) {
-        for effect in effects {
-            switch effect {
-            case .read:
-                cluster.scans.scanHeld(round.scan, place) {
-                    self.apply(.told($0, by: self.round.own))
-                }
-            case .ask(let node, let words):
-                cluster.scans.call(words, on: Int(node.rawValue), from: place) {
-                    self.apply(.told(ScanAnswer($0), by: node))
-                }
-            case .look(let key):
-                let number = cluster.submit([Array("EXISTS".utf8), key], at: place.node, wanted)
-                // A command that is refused at once has its answer already.
-                if let reply = cluster.clients[number].reply {
-                    apply(.looked(at: key, reply))
-                } else {
-                    cluster.listeners[number] = { self.apply(.looked(at: key, $0)) }
-                }
-            case .end(let answer): done(answer)
-            }
-        }
-    }
 }

@@ -61,12 +61,8 @@ import Testing
         let cluster = try makeCluster(nodes: 5)
         cluster.post(.spaceChanged(isLow: true), to: 5, shard: 0)
         var results: [Reply] = []
-        for (index, key) in keys.enumerated() {
-            let options = Transaction.Options(
-                id: TransactionID(driver: cluster[1].number, run: 1, serial: UInt64(index) << 8),
-                leaseMs: 5000, keys: [TransactionKey(Array(key.utf8), in: .zero)])
-            let plan = MultiKeyPlan(transaction: TransferDrill.list(["SET \(key) v"]), options)
-            cluster.run(plan, at: 1) { _, reply in results.append(reply) }
+        for key in keys {
+            cluster.execute([["EVAL", "SET \(key) v", "1", key]], at: 1) { results.append($0) }
             cluster.wait(ms: 300)
         }
         #expect(results == keys.map { _ in .array([.ok]) })

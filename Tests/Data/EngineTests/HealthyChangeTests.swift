@@ -98,19 +98,15 @@ import Testing
         let lines = ["INCR {k}a", "COPY {k}a {k}b REPLACE", "RENAME {k}b {k}c", "GET {k}c"]
         let connections = try keys.map { _ in try #require(cluster.connect(to: 4, loop: 0)) }
         try leave(cluster, keys: keys) {
-            for (key, connection) in zip(keys, connections) where connection.openCount < 2 {
-                let commands = lines.map {
-                    SlotTransaction.Command(
-                        words: words($0.replacing("{k}", with: "{\(key)}")), quorums: Quorums())
-                }
-                let request = KeyRequest(
-                    key: Array(key.utf8),
-                    operation: .transaction(SlotTransaction(commands: commands)))
-                cluster.send([(tag: 0, words: request.arguments)], on: connection)
+            for (key, connection) in zip(keys, connections) where connection.openCount < 12 {
+                let commands =
+                    ["MULTI"] + lines.map { $0.replacing("{k}", with: "{\(key)}") } + ["EXEC"]
+                cluster.send(
+                    commands.map { (tag: $0 == "EXEC" ? 1 : 0, words: words($0)) }, on: connection)
             }
         }
         for connection in connections {
-            let replies = connection.answered.map(\.reply)
+            let replies = connection.answered.filter { $0.tag == 1 }.map(\.reply)
             #expect(replies.count > 2)
             let expected = replies.indices.map { index in
                 Reply.array([.integer(Int64(index + 1)), .integer(1), .ok, .bulk("\(index + 1)")])

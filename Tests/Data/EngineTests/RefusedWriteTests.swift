@@ -56,16 +56,11 @@ import Testing
     private func ask(_ text: String, _ cluster: Cluster) -> Reply? {
         let node = cluster.replicas(of: queue)[0]
         var reply: Reply?
-        if text.contains(";") {
-            let id = TransactionID(driver: cluster[node].number, run: 1, serial: cluster.timeNs)
-            let body = TransferDrill.list(text.split(separator: ";").map(String.init))
-            cluster.run(
-                MultiKeyPlan(transaction: body, .init(id: id, leaseMs: 600, keys: [])), at: node
-            ) { reply = $1 }
-        } else if case .plan(let plan) = Invocation.interpret(
-            arguments: text.split(separator: " ").map { Array($0.utf8) })
-        {
-            cluster.run(plan, at: node) { reply = $1 }
+        let commands = Text.commands(in: text)
+        if commands.count > 1 {
+            cluster.execute(commands, at: node) { reply = $0 }
+        } else if case .plan = Invocation.interpret(arguments: commands[0].map { Array($0.utf8) }) {
+            cluster.execute(commands, at: node) { reply = $0 }
         } else {
             cluster.listeners[cluster.submit(text, at: node)] = { reply = $0 }
         }

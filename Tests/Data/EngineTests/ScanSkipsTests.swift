@@ -5,6 +5,7 @@ import MartletRecords
 import Testing
 
 @testable import MartletEngine
+@testable import MartletSessions
 @testable import MartletSimulator
 
 /// A page of a scan does not read where no key is live.
@@ -66,12 +67,12 @@ import Testing
             if !live.contains(name) { cluster.submit("DEL \(name)", at: 1) }
         }
         cluster.wait(ms: 10)
-        let place = Cluster.LoopID(node: 1, life: cluster[1].life, shard: 0)
+        let reader = try #require(cluster[1].process).sessions.hosts[0].desk.keyReader
         var (shown, start) = ([String](), Optional(Self.ring.lowerBound))
         for _ in 0..<200 {
             guard let from = start.take() else { break }
             let scan = PageScan(positions: from...Self.ring.upperBound, recordsMax: count)
-            cluster.scans.scanHeld(scan, place) { answer in
+            reader.readHeld(scan) { answer in
                 guard case .page(let page) = answer else { return }
                 #expect(page.keys.count <= count)
                 shown += page.keys.map { String(decoding: $0, as: UTF8.self) }

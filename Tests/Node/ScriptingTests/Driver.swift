@@ -1,4 +1,5 @@
 import MartletRESP
+import MartletScriptInterface
 import MartletScripting
 
 /// Runs scripts to their end, as the server would.
@@ -8,13 +9,15 @@ struct Driver {
     /// By default a command's reply is its last argument.
     var answer: ([[UInt8]]) -> Reply = { .bulk($0[$0.count - 1]) }
 
-    func start(_ body: String, keys: [String] = [], arguments: [String] = []) throws -> ScriptRun {
+    func start(_ body: String, keys: [String] = [], arguments: [String] = []) throws
+        -> any ScriptCoroutine
+    {
         engine.start(
             try engine.compile(Array(body.utf8)), keys: keys.map { Array($0.utf8) },
             arguments: arguments.map { Array($0.utf8) }, options: options)
     }
 
-    func end(of run: ScriptRun, resumedWith first: Reply? = nil) -> ScriptRun.Step {
+    func end(of run: any ScriptCoroutine, resumedWith first: Reply? = nil) -> ScriptStep {
         var reply = first
         while true {
             let step = run.resume(with: reply)
@@ -50,11 +53,11 @@ extension Reply {
     }
 }
 
-extension ScriptRun {
+extension ScriptCoroutine {
     /// The next step other than `yielded`, which can come at any time.
-    func next(with reply: Reply? = nil) -> Step {
+    func next(with reply: Reply? = nil) -> ScriptStep {
         var step = resume(with: reply)
-        while step == .yielded { step = resume() }
+        while step == .yielded { step = resume(with: nil) }
         return step
     }
 }

@@ -1,5 +1,6 @@
 import Glibc
 import MartletRESP
+import MartletScriptInterface
 import MartletScripting
 import Testing
 
@@ -29,7 +30,7 @@ import Testing
         let run = try driver.start(body)
         for _ in 0..<40 {
             let start = processorTime
-            try #require(run.resume() == .yielded)
+            try #require(run.resume(with: nil) == .yielded)
             #expect(processorTime - start < .milliseconds(20))
         }
         #expect(try driver.text("return {pcall(error, tostring(0.5))}") == "nil 0.5")
@@ -37,7 +38,7 @@ import Testing
 
     @Test func `a loop of commands yields too`() throws {
         let run = try Driver().start("while true do redis.call('ping') end")
-        var step = run.resume()
+        var step = run.resume(with: nil)
         for _ in 0..<1_000_000 where step != .yielded { step = run.resume(with: .ok) }
         #expect(step == .yielded)
     }

@@ -1,4 +1,5 @@
 import MartletRESP
+import MartletScriptInterface
 import MartletScripting
 import Testing
 
@@ -19,7 +20,7 @@ import Testing
         steps = runs.map { $0.resume(with: .ok) }
         while steps.contains(.yielded) {
             for index in runs.indices where steps[index] == .yielded {
-                steps[index] = runs[index].resume()
+                steps[index] = runs[index].resume(with: nil)
             }
         }
         #expect(steps == alone)
@@ -92,7 +93,7 @@ import Testing
                     library.functions[index], keys: [[107]], arguments: [[50]],
                     options: ScriptOptions()))
         }
-        let sum = ScriptRun.Step.finished(.array([.integer(2), .bulk("k")]))
+        let sum = ScriptStep.finished(.array([.integer(2), .bulk("k")]))
         let refusal =
             "ERR redis.register_function can only be called on FUNCTION LOAD command "
             + "script: late, on @user_function:8."

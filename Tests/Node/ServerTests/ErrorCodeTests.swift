@@ -2,6 +2,7 @@ import MartletRESP
 import Testing
 
 @testable import MartletServer
+@testable import MartletSessions
 
 @Suite struct ErrorCodeTests {
     @Test func `the codes of scripts neither become labels nor displace the server's`() {

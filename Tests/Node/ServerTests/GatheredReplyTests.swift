@@ -4,6 +4,7 @@ import MartletRESP
 import Testing
 
 @testable import MartletServer
+@testable import MartletSessions
 
 /// Replies that pile up are dropped only if their requests are reads.
 @Suite struct GatheredReplyTests {

@@ -29,21 +29,3 @@ extension ProcessTests {
         }
     }
 }
-
-@Suite struct OrphanedPlanTests {
-    @Test func `LMOVE pushes what it has popped although its client has gone`() async throws {
-        try await SessionHarness.run { harness in
-            let client = try harness.connect()
-            harness.send(["LMOVE from to LEFT RIGHT"], from: client)
-            try harness.answer("from", .bulk("job"))
-            try harness.answer("to", .integer(0))
-            client.session.abort()
-            harness.settle()
-            #expect(try harness.connect().session.index != client.session.index)
-            try harness.answer("from", .bulk("job"))
-            #expect(harness.requestedKeys == ["to"])
-            try harness.answer("to", .integer(1))
-            #expect(try harness.connect().session.index == client.session.index)
-        }
-    }
-}

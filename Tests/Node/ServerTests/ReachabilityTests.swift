@@ -6,6 +6,7 @@ import Testing
 
 @testable import MartletAdmin
 @testable import MartletServer
+@testable import MartletSessions
 @testable import MartletSettings
 
 /// What a node says of itself without asking its loops.

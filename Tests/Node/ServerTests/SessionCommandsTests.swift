@@ -2,6 +2,7 @@ import MartletCommands
 import Testing
 
 @testable import MartletServer
+@testable import MartletSessions
 
 @Suite struct SessionCommandsTests {
     /// Whatever the table of commands lets through to a session must find somebody there.
@@ -20,7 +21,8 @@ import Testing
                 sessionCommands += 1
                 #expect(
                     CommandTable.reply(to: found, arguments) != nil
-                        || SessionCommands.handlers[Int(found.rawValue)] != nil,
+                        || SessionCommands.handlers[Int(found.rawValue)] != nil
+                        || NodeCommands.handlers[found] != nil,
                     "nobody carries out \(spec.name) with \(count) words")
             }
         }

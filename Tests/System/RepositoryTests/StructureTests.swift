@@ -4,7 +4,7 @@ import Testing
 @Suite struct StructureTests {
     /// Each room says in one file, `…Host.swift`, what it uses of the shard and of the node.
     @Test func `rooms of the server know neither the shard nor all of the node`() {
-        let rooms = ["Control", "Peering", "Scans", "Session", "Upkeep"]
+        let rooms = ["Control", "Peering", "Upkeep"]
         for room in rooms {
             let files = Repository.sources.filter {
                 $0.path.hasPrefix("Sources/Node/Server/\(room)/")

@@ -85,7 +85,7 @@ struct IdempotentCall: MultiKeyCommand {
     var handlesErrors: Bool { true }
     var namedDatabase: Database? { plan.namedDatabase }
     var isSingleOperation: Bool { plan.isSingleOperation }
-    var transaction: Transaction? { plan.transaction }
+    var isTransaction: Bool { plan.isTransaction }
 
     mutating func scope(toUser id: UInt64, isClaimed: Bool) {
         let own = Array("martlet:once:user:\(id):{".utf8) + key + Array("}".utf8)

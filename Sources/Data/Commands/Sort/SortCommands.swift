@@ -43,7 +43,7 @@ enum SortCommands {
 }
 
 extension CommandID {
-    static let sort = CommandID(named: "sort")
+    public static let sort = CommandID(named: "sort")
     static let sortReadOnly = CommandID(named: "sort_ro")
 }
 

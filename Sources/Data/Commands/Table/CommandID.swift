@@ -12,7 +12,7 @@ public struct CommandID: Hashable, Sendable, CaseIterable, CustomStringConvertib
     init(index: Int) { rawValue = UInt16(index) }
 
     /// Looks up `get` or `client|id`, for a constant next to the spec. The command must exist.
-    init(named name: String) {
+    public init(named name: String) {
         let spec = CommandTable.find(Array(name.utf8))
         invariant(spec != nil, "the command table has no '\(name)'")
         rawValue = spec?.id.rawValue ?? 0

@@ -1,4 +1,4 @@
-internal import MartletRESP
+public import MartletRESP
 
 /// Where a command's keys are among its arguments.
 public struct KeySpec: Sendable {
@@ -76,7 +76,7 @@ public struct KeySpec: Sendable {
     var isFixed: Bool { !isCounted && search == nil }
 
     /// The indices of the keys of the command whose name is the argument at `start`.
-    func indices(in arguments: some RequestArguments, at start: Int = 0) -> StrideTo<Int> {
+    public func indices(in arguments: some RequestArguments, at start: Int = 0) -> StrideTo<Int> {
         let count = arguments.argumentCount
         let from = search.map { $0.find(arguments, start) ?? count } ?? start + first
         var end = last >= 0 ? min(count, from + last + 1) : count + last + 1

@@ -1,7 +1,7 @@
-internal import MartletEssentials
+public import MartletEssentials
 internal import MartletObjects
 internal import MartletPlacement
-internal import MartletRESP
+public import MartletRESP
 
 /// The write-once records that decide transactions which write several keys.
 ///
@@ -9,11 +9,15 @@ internal import MartletRESP
 /// and repaired like any data. A commit record holds the transaction's writes; an abort record is
 /// written by whoever gives up waiting for it. Each is written only if the other is absent, under
 /// the hash's lock and with a majority of its primaries.
-enum TransactionDecision {
+public enum TransactionDecision {
     /// One key's part of a commit record.
-    struct Write: Sendable {
-        let key: TransactionKey
-        let record: [UInt8]
+    public struct Write: Sendable {
+        public let key: TransactionKey
+        public let record: [UInt8]
+
+        public init(key: TransactionKey, record: [UInt8]) {
+            (self.key, self.record) = (key, record)
+        }
     }
 
     private static let stripes: UInt64 = 16
@@ -54,7 +58,7 @@ enum TransactionDecision {
     }
 
     /// - Parameter writes: nil to propose an abort.
-    static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
+    public static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
         let arguments = [name(of: id)] + (writes.map { [encode($0)] } ?? [])
         return request(
             Operation("martlet.decide", arguments: arguments), id.driver, stripe(of: id))
@@ -62,7 +66,7 @@ enum TransactionDecision {
 
     /// Removes the commit records of transactions whose writes are all stored. Only their driver's
     /// node may: it would take a later abort record for the decision.
-    static func forget(_ ids: [TransactionID]) -> [KeyRequest] {
+    public static func forget(_ ids: [TransactionID]) -> [KeyRequest] {
         (0..<2 * stripes).compactMap { stripe in
             let some = ids.filter { self.stripe(of: $0) == stripe }
             let fields = some.map { [commitTag] + name(of: $0) }
@@ -73,12 +77,12 @@ enum TransactionDecision {
     }
 
     /// Lists the records of a node's transactions. Pass each reply to `committed(in:)`.
-    static func list(of node: NodeNumber, usesLogs: Bool) -> [KeyRequest] {
+    public static func list(of node: NodeNumber, usesLogs: Bool) -> [KeyRequest] {
         (0..<(usesLogs ? 2 * stripes : stripes)).map { request(Operation("HKEYS"), node, $0) }
     }
 
     /// The transactions that have a commit record.
-    static func committed(in fields: [Reply]) -> [TransactionID] {
+    public static func committed(in fields: [Reply]) -> [TransactionID] {
         fields.compactMap { field in
             guard case .bulk(let name) = field else { return nil }
             var reader = ByteReader(name)
@@ -121,7 +125,7 @@ enum TransactionDecision {
         return bytes
     }
 
-    static func writes(in record: [UInt8]) throws(DecodingError) -> [Write] {
+    public static func writes(in record: [UInt8]) throws(DecodingError) -> [Write] {
         var (reader, writes) = (ByteReader(record), [Write]())
         while !reader.isAtEnd {
             guard let database = Database(try reader.readByte()) else { throw .invalid("database") }

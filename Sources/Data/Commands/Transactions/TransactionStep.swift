@@ -57,7 +57,7 @@ public struct TransactionStep: Sendable, Equatable {
         needsCollections: true,
         run: .key { arguments throws(CommandFailure) in try TransactionStep(arguments).body })
 
-    init(_ id: TransactionID, _ kind: Kind, usesReserve: Bool = false) {
+    public init(_ id: TransactionID, _ kind: Kind, usesReserve: Bool = false) {
         self.usesReserve = usesReserve
         self.id = id
         self.kind = kind
@@ -99,7 +99,7 @@ public struct TransactionStep: Sendable, Equatable {
             traits: .isTransactionStep)
     }
 
-    var operation: Operation {
+    public var operation: Operation {
         var (number, flags, leaseMs, rest): (UInt8, UInt8, UInt32, [[UInt8]]) = (0, 0, 0, [])
         switch kind {
         case .begin(let ms, let mayWrite, let mayWait):
@@ -124,7 +124,7 @@ public struct TransactionStep: Sendable, Equatable {
 
 /// A read that takes no lock, and replies `TransactionStep.busy` if a transaction may have written
 /// its key since `sinceMs`. If no read of a command does, none has seen a part of a transaction.
-enum OptimisticRead {
+public enum OptimisticRead {
     static let spec = CommandSpec(
         "martlet.peek", arity: -5, group: .martlet, since: "0.2.0", flags: [.readonly],
         categories: [.read], keys: [KeySpec(at: 1, [.readOnly, .access])],
@@ -139,7 +139,7 @@ enum OptimisticRead {
             return body(inner.operation, sinceMs: sinceMs)
         })
 
-    static func operation(_ inner: Operation, sinceMs: UInt64) -> Operation {
+    public static func operation(_ inner: Operation, sinceMs: UInt64) -> Operation {
         let name = "martlet.peek"
         let arguments =
             [Array(name.utf8), [], [UInt8](decimal: Int64(clamping: sinceMs))]
@@ -172,4 +172,11 @@ extension Operation {
             false
         }
     }
+}
+
+extension TransactionStep {
+    /// The limit on the replies of a `MULTI` block.
+    public static let repliesBytesMax = 48 << 20
+    public static let repliesTooLarge = Reply.error(
+        "ERR", .done, "done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
 }

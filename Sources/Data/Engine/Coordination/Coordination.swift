@@ -324,7 +324,10 @@ extension Coordination: InFlightRequests {
     }
 
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
-        writes.rounds.least { $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max }
+        if injected(.purgesHeldKeys) { return false }
+        return writes.rounds.least {
+            $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
+        }
             <= min(startedNs, .max - 1) || isLogging(in: positions, startedNs: startedNs)
             || sortedBranches.contains {
                 $0.startedNs <= startedNs && positions.contains($0.key.position)

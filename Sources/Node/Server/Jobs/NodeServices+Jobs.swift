@@ -7,6 +7,7 @@ internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSessions
 internal import MartletSettings
 
 /// `DKEYS`, for sessions and the admin port. Callbacks run on the first loop, which has the jobs.
@@ -105,7 +106,7 @@ extension Shard {
     /// `done` gets the sum over the members that answer, and their number.
     func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void) {
         gatherOwnHotKeys { [weak self] own in
-            self?.askMembers(HotKeys.request) { responses in
+            self?.clients.askMembers(HotKeys.request) { responses in
                 let parts = [own] + responses.replies.compactMap(HotKeys.init(response:))
                 done(HotKeys(adding: parts), parts.count)
             }

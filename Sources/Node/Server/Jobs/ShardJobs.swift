@@ -7,7 +7,9 @@ internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletScriptInterface
 internal import MartletScripting
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -38,12 +40,12 @@ final class ShardJobs: JobHost {
 
     func ask(
         _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
-    ) { shard.ask(node, words, timeoutMs: timeoutMs, done: done) }
+    ) { shard.clients.ask(node, words, timeoutMs: timeoutMs, done: done) }
 
     func run(
         _ operation: MartletCommands.Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void
-    ) { shard.run(operation, on: key, consistency, done: done) }
+    ) { shard.clients.run(operation, on: key, consistency, done: done) }
 
     func compute<Value: Sendable>(
         _ work: @escaping @Sendable () -> Value, done: @escaping (Value?) -> Void
@@ -84,7 +86,7 @@ final class ShardJobs: JobHost {
     {
         heaps.sizeMax = max(
             shard.configuration.clientMemoryBytesMax, shard.configuration.scriptMemoryBytesMax)
-        let engine = shard.clients.scripts.engine
+        let engine = shard.lua
         let options = ScriptOptions(
             seed: now.monotonicNs, memoryBytesMax: shard.configuration.scriptMemoryBytesMax,
             replyBytesMax: replyBytesMax)
@@ -106,11 +108,11 @@ private final class RunningScript: JobScript {
         var sizeMax = 0
     }
 
-    private let run: ScriptRun
+    private let run: any ScriptCoroutine
     private let heaps: Heaps
     private var countedSize = 0
 
-    init(_ run: ScriptRun, among heaps: Heaps) { (self.run, self.heaps) = (run, heaps) }
+    init(_ run: any ScriptCoroutine, among heaps: Heaps) { (self.run, self.heaps) = (run, heaps) }
 
     deinit { heaps.size -= countedSize }
 

@@ -1,8 +1,8 @@
-internal import MartletPlatform
+public import MartletPlatform
 
 extension EventLoop {
     /// Runs `work` on the loop after a while, if it still runs then.
-    func after(ms: UInt64, _ work: @escaping () -> Void) {
+    public func after(ms: UInt64, _ work: @escaping () -> Void) {
         let once = OneShot(work)
         let timer = Timer(loop: self) { once.fire() }
         once.timer = timer

@@ -2,9 +2,11 @@ internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSessions
 internal import MartletSettings
 
 /// What clients' connections need: see `ClientHost`.
@@ -17,11 +19,19 @@ extension Shard: ClientHost {
         mail.send(.wait(request), to: target)
     }
 
-    func follow(_ interest: FeedInterest) { apply(.feedChanged(interest)) }
+    func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { peers.send(message, to: node) }
 
-    func nextTransactionID() -> TransactionID { transactions.janitor.nextID() }
+    func run(_ command: CommandID, _ arguments: [[UInt8]], for session: ClientSession) {
+        guard let handler = NodeCommands.handlers[command] else {
+            return invariant(false, "\(command) has no handler")
+        }
+        handler(session, services, arguments)
+    }
 
-    func note(_ aftermath: Transaction.Aftermath) { transactions.janitor.note(aftermath) }
+    func record(_ event: SessionEvent, of session: ClientSession) {
+        if case .evicted = event { services.clients.noteEviction() }
+        event.write(for: session, services)
+    }
 
     /// Brings a notice to its session, wherever that lives.
     func notify(_ notice: WaitNotice) {
@@ -30,36 +40,8 @@ extension Shard: ClientHost {
         mail.send(.waitNotice(notice), to: target)
     }
 
-    func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {
-        let timeoutMs = UInt64(configuration.requestTimeoutMs)
-        var (result, missing) = (MemberReplies(), 0)
-        for node in topology.members.lazy.map(\.number) where node != number && canReach(node) {
-            let isSent = call(node, words, timeoutMs: timeoutMs) { reply in
-                if let reply { result.replies.append(reply) } else { result.isComplete = false }
-                missing -= 1
-                if missing == 0 { done(result) }
-            }
-            if isSent {
-                missing += 1
-            } else {
-                (result.isComplete, result.isOverloaded) = (false, true)
-            }
-        }
-        if missing == 0 { done(result) }
-    }
-
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void) {
         services.mailboxes[0].send(.call { $0.shard?.control?.propose(change, done: done) })
     }
 
-    /// Only the loop with the control plane can have it done.
-    func flush(stamp: UInt64, _ patience: Patience) {
-        services.mailboxes[0].send(
-            .call { host in
-                host.shard?.control?.propose(.flush(stamp: stamp)) { reason in
-                    // A leader also refuses a flush that it has made, if a member does not confirm.
-                    patience.end(reason.map { .error("ERR", .unknown, $0) } ?? .ok)
-                }
-            })
-    }
 }

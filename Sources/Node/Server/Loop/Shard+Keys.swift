@@ -11,7 +11,7 @@ internal import MartletStorage
 internal import Synchronization
 
 /// What reading many keys needs: see `KeyReader`.
-extension Shard: KeyHost {
+extension Shard {
     private static let overloaded = ScanAnswer.failed(
         .error("OVERLOADED", .notDone, "too much work waits for the disk"))
 
@@ -62,25 +62,4 @@ extension Shard: KeyHost {
         }
     }
 
-    func ask(
-        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
-    ) {
-        if !call(node, words, timeoutMs: timeoutMs, done: done) { done(nil) }
-    }
-
-    /// Returns false, without calling `done`, if the request cannot be sent.
-    func call(
-        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
-    ) -> Bool {
-        peerCalls.start(
-            words, on: node, deadlineNs: loop.now.monotonicNs + timeoutMs * 1_000_000,
-            send: { peers.send($0, to: node) }, done: done)
-    }
-
-    func run(
-        _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
-        done: @escaping (Reply) -> Void
-    ) {
-        ownRequests.start(operation, on: key, consistency, self, done: done)
-    }
 }

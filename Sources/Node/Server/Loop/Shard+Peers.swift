@@ -7,6 +7,7 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletSessions
 
 /// What connections to other nodes need: see `PeerHost`.
 extension Shard: PeerHost {
@@ -14,7 +15,7 @@ extension Shard: PeerHost {
     func holdBack(_ number: UInt64) {
         let target = RequestNumber(rawValue: number).loop
         if target == index {
-            clients.sessions.holdBack(number)
+            clients.holdBack(number)
         } else {
             mail.send(.heldBack(number), to: target)
         }
@@ -55,23 +56,12 @@ extension Shard: PeerHost {
             loop.readClocks()
         case .execute(let id, let arguments):
             drainIntake()
-            if let request = ChannelRequest(words: arguments) {
-                return answer(id, clients.serve(request), on: link)
-            }
-            if let request = ScriptRequest(words: arguments) {
-                return clients.scripts.exchange.serve(request) { [weak self] in
-                    self?.answer(id, $0, on: link)
-                }
-            }
-            if let request = FeedRequest(words: arguments) {
-                return clients.feed.serve(request, from: node) { [weak self] in
-                    self?.answer(id, $0, on: link)
-                }
-            }
             if serveJobs(arguments, done: { [weak self] in self?.answer(id, $0, on: link) }) {
                 return
             }
-            return keyReader.answer(arguments) { [weak self] in self?.answer(id, $0, on: link) }
+            return clients.serve(arguments, from: node) { [weak self] in
+                self?.answer(id, $0, on: link)
+            }
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .executed, .refused, .control:
@@ -116,7 +106,7 @@ extension Shard: PeerHost {
     ) {
         let link = LinkID(rawValue: 0)
         if case .executed(let id, let reply) = message {
-            peerCalls.answered(id, reply, by: node)
+            clients.calls.answered(id, reply, by: node)
         } else if case .control(let bytes) = message {
             control?.receive(bytes, from: node, link: link)
         } else {
@@ -129,12 +119,13 @@ extension Shard: PeerHost {
         apply(.linkOpened(node))
         noteReachability()
         askForTrees(node)
-        clients.announcer.renew()
+        clients.linkOpened()
     }
 
     /// Older builds do not know the question, and say so. Who says nothing is asked again.
     private func askForTrees(_ node: NodeNumber) {
-        ask(node, KeyReader.treesQuestion, timeoutMs: Self.treesTimeoutMs) { [weak self] reply in
+        clients.ask(node, KeyReader.treesQuestion, timeoutMs: Self.treesTimeoutMs) {
+            [weak self] reply in
             switch reply {
             case .integer(let shards): self?.apply(.peerSupportsTrees(node, shards: Int(shards)))
             case nil:
@@ -160,9 +151,7 @@ extension Shard: PeerHost {
 
     func linkClosed(to node: NodeNumber) {
         apply(.linkClosed(node))
-        peerCalls.fail(node)
-        // The node may have had invalidations left to send.
-        if index == 0 { clients.invalidateEverything() }
+        clients.linkClosed(to: node)
         noteReachability()
     }
 

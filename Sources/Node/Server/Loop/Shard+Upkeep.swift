@@ -1,6 +1,7 @@
 internal import MartletEngine
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSessions
 
 /// What the node's upkeep needs: see `UpkeepHost`.
 extension Shard: UpkeepHost {
@@ -15,7 +16,7 @@ extension Shard: UpkeepHost {
     var ledKeyCount: KeyCount {
         let healing = dataPlane.maintenanceStatus
         let led = topology.partitioning.all.filter {
-            owns($0) && keyReader.leads($0) && !healing.withholds($0)
+            owns($0) && clients.keyReader.leads($0) && !healing.withholds($0)
         }
         return vnodes.count(led, nowMs: services.clock.nowMs())
     }

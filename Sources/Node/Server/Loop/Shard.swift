@@ -10,6 +10,8 @@ internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletScripting
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -38,14 +40,14 @@ final class Shard {
     private(set) var rules: ConsistencyRules
     /// The connections of clients that live on this loop.
     private(set) lazy var clients = ClientDesk(
-        index: index, loop: loop, node: services, host: self, rules: rules)
-    private(set) lazy var keyReader = KeyReader(self)
+        index: index, loop: loop, node: services, host: self, interpreter: lua,
+        settings: configuration.sessionSettings, rules: rules,
+        start: .init(at: services.startedAt, wasUnclean: services.wasUnclean), random: .fromSystem()
+    )
+    let lua = ScriptEngine()
     private(set) lazy var jobs = ShardJobs(self)
     private(set) var hotKeys = HotKeySketch(seed: SystemClock.monotonicNs())
-    let peerCalls = PeerCalls()
     let keyQuestions = KeyQuestions()
-    let ownRequests = OwnRequests()
-    private(set) lazy var transactions = TransactionKeeper(self)
 
     var loads = LoadTurns()
     var memoryOdds = MemoryOdds()
@@ -105,8 +107,7 @@ final class Shard {
         apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
-        // It may have to hold clients back before the first one comes.
-        _ = transactions
+        clients.open()
         startTimers()
         peers.update(topology, self, services)
         noteReachability()
@@ -115,7 +116,7 @@ final class Shard {
     func configure(_ configuration: Configuration) {
         self.configuration = configuration
         updateRules()
-        clients.configure(configuration)
+        clients.configure(configuration.sessionSettings)
         dataPlane.admission.waitNsMax = UInt64(configuration.overloadDelayMs) * 1_000_000
         dataPlane.pacer.settings = Pacer.Settings(
             rateMax: configuration.backgroundRateMax / services.shardCount,
@@ -191,7 +192,7 @@ final class Shard {
         let backlog = mail.backlog(of: target)
         guard backlog < Self.mailboxCommandsMax else { return turnAway(request) }
         mail.send(.request(consume request), to: target)
-        clients.turns.note(waiting: backlog + 1, at: target)
+        clients.noteBacklog(backlog + 1, at: target)
     }
 
     private func admit(_ request: consuming Request) {
@@ -202,17 +203,8 @@ final class Shard {
     private func turnAway(_ request: Request) {
         guard case .client(let number) = request.origin else { return }
         clients.statistics.mailboxRefusals += 1
-        complete(
+        clients.complete(
             number, .error("OVERLOADED", .notDone, "too many requests wait for the shard's loop"))
-    }
-
-    /// Brings a reply to the session, or to whoever of this shard has made the request.
-    private func complete(_ number: UInt64, _ reply: Reply) {
-        let request = RequestNumber(rawValue: number)
-        guard request.session == RequestNumber.ownSession else {
-            return clients.complete(request, reply)
-        }
-        ownRequests.complete(request, reply)
     }
 
     func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
@@ -242,10 +234,10 @@ final class Shard {
         for position in messages.indices {
             switch exchange(&messages[position], with: .durable(0)) {
             case .request(let request): admit(request)
-            case .reply(let number, let reply): complete(number, reply)
+            case .reply(let number, let reply): clients.complete(number, reply)
             case .wait(let request): enqueue(.waitRequested(request))
             case .waitNotice(let notice): notify(notice)
-            case .heldBack(let number): clients.sessions.holdBack(number)
+            case .heldBack(let number): clients.holdBack(number)
             case .peer(let message, let node, let link, let header, let arrivedNs):
                 if case .forward = message { loop.readClocks() }
                 let nowNs = loop.now.monotonicNs
@@ -343,7 +335,7 @@ final class Shard {
         case .reply, .send, .answer, .read, .scan, .bulk, .keyChanged: deliver(effect)
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
-        case .recoverTransaction(let id): transactions.janitor.recoverForLocks(id)
+        case .recoverTransaction(let id): clients.recover(id)
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
@@ -359,7 +351,7 @@ final class Shard {
         case .reply(let number, let reply, _):
             let target = RequestNumber(rawValue: number).loop
             if target == index {
-                complete(number, reply)
+                clients.complete(number, reply)
             } else {
                 mail.send(.reply(number, reply), to: target)
             }
@@ -408,11 +400,8 @@ final class Shard {
             monotonicNs: own.monotonicNs, wallMs: own.wallMs,
             commonMs: services.clock.isShared ? now.wallMs : 0)
         peers.flush(PeerFrameHeader(epoch: topology.epoch, clocks: clocks))
-        clients.turns.endPass { services.mailboxes[$0].count }
-        let mayGoOn = clients.turns.shardBehind == nil
-        clients.sessions.flush(mayGoOn ? clients.turns : nil)
         // A client that had room again has gone on: its stores need a batch of their own.
-        let hasMore = mayGoOn && (clients.longCommands.goOn() || clients.sessions.hasMore)
+        let hasMore = clients.endPass { services.mailboxes[$0].count }
         var wakeNs = dataPlane.readNextWakeNs()
         let isDue = wakeNs <= own.monotonicNs && dataPlane.readHeavyWorkNs() <= own.monotonicNs
         if isTickLeft || isDue {
@@ -621,9 +610,8 @@ final class Shard {
     private func ticked() {
         noteSpace()
         peers.ticked()
-        peerCalls.ticked(nowNs: loop.now.monotonicNs)
         tickDataPlane()
-        transactions.ticked()
+        clients.ticked()
         noteGaps()
         giveUpHeldReplies()
         resumeHeld()
@@ -634,7 +622,7 @@ final class Shard {
     private func resumeHeld() {
         if areClientsHeld, !services.lateWriters[index].isFull {
             areClientsHeld = false
-            clients.sessions.resumeHeld()
+            clients.resumeHeld()
         }
         if arePeersHeld, services.acceptsPeerWrites {
             arePeersHeld = false
@@ -644,6 +632,7 @@ final class Shard {
 
     private func secondPassed() {
         clients.secondPassed()
+        if index == 0 { services.access.audit.tick() }
         peers.secondPassed()
         hotKeys.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
@@ -665,7 +654,7 @@ final class Shard {
         control?.stop()
         for timer in timers { timer.close() }
         drainIntake()
-        clients.sessions.closeAll()
+        clients.closeAll()
         peers.closeAll()
         commit(batchesMax: .max)
         mail.flush()

@@ -1,6 +1,7 @@
 internal import MartletEngine
 internal import MartletLogging
 internal import MartletPlatform
+internal import MartletSessions
 
 /// The first part of an orderly stop: ends all work for clients and peers so that no request is
 /// left with an unknown outcome.

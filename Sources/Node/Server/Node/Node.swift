@@ -6,6 +6,7 @@ public import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSessions
 public import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -286,7 +287,7 @@ public final class Node {
             for socket in sockets.clients {
                 let listener = try accept(socket) { accepted in
                     guard let seat = services.seat(for: accepted) else { return nil }
-                    return { $0.clients.accept(accepted, seat) }
+                    return { $0.accept(accepted, seat) }
                 }
                 clientListeners.append(listener)
             }

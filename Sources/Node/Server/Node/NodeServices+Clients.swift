@@ -1,26 +1,34 @@
+internal import MartletCommands
 internal import MartletEngine
 internal import MartletLogging
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletSessions
+internal import MartletSettings
 
 extension NodeServices: ClientServices {
     var clusterTimeUs: UInt64 { clock.nowUs() }
 
-    func answer(_ number: UInt64, _ reply: Reply) {
-        mailboxes[RequestNumber(rawValue: number).loop].send(.reply(number, reply))
-    }
+    var sessionState: SharedSessionState { access.sessionState }
+    var clientTotals: any ClientTotals { clients }
+    var keyEventClasses: KeyEventClasses { configuration.current.keyEventClasses }
 
     func onDesk(_ loop: Int, _ work: @escaping @Sendable (ClientDesk) -> Void) {
         mailboxes[loop].send(.call { host in if let shard = host.shard { work(shard.clients) } })
     }
 
-    func gather<Part: Sendable>(
-        origin: Int, _ collect: @escaping @Sendable (ClientDesk) -> Part,
-        done: @escaping @Sendable (ClientDesk, [Part]) -> Void
-    ) {
-        gather(origin: origin, { (shard: Shard) in collect(shard.clients) }) { host, parts in
-            if let shard = host.shard { done(shard.clients, parts) }
-        }
+    func saveScripts(done: @escaping @Sendable (Bool) -> Void) { scripts.save(done: done) }
+
+    func passwordDigest(_ password: [UInt8]) -> [UInt8] { Cryptography.sha256(password) }
+
+    func secureRandomBytes(count: Int) -> [UInt8] { Cryptography.secureRandomBytes(count: count) }
+
+    func loginPauseSeconds(for address: String, nowNs: UInt64) -> UInt64? {
+        logins.pauseSeconds(for: address, nowNs: nowNs)
+    }
+
+    func noteWrongLogin(_ guess: [UInt8], from address: String, nowNs: UInt64) -> UInt64 {
+        logins.noteWrong(guess, from: address, nowNs: nowNs)
     }
 
     private static let tooManyClients = Array("-ERR max number of clients reached\r\n".utf8)

@@ -4,6 +4,7 @@ internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -33,12 +34,8 @@ final class NodeServices: Sendable {
     let clients = ClientRegistry()
     let logins = LoginGuard()
     let access: NodeAccess
-    let slowlog = Slowlog()
-    let channels = ChannelHub()
-    let scripts: ScriptStore
+    let scripts: ScriptStorage
     let scriptWriter = WorkerPool(name: "scripts", threads: 1, queueMax: 16_384)
-    let feedLeases = FeedLeases()
-    let trackedKeys = TrackedKeys()
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses
@@ -81,7 +78,8 @@ final class NodeServices: Sendable {
         self.storage = storage
         self.descriptors = descriptors
         self.tls = tls
-        scripts = ScriptStore(storage: storage, writer: scriptWriter, log: log)
+        scripts = ScriptStorage(
+            of: access.sessionState, storage: storage, writer: scriptWriter, log: log)
         scripts.load()
         partitioning = topology.partitioning
         nodeID = past.nodeID
@@ -98,7 +96,7 @@ final class NodeServices: Sendable {
         self.addresses = addresses
         self.startedAt = startedAt
         self.access = access
-        access.follow(topology)
+        access.sessionState.users.follow(topology)
         clock = SharedClock(startedAt)
         self.hosts = hosts
         self.mailboxes = mailboxes

@@ -5,6 +5,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -40,7 +41,8 @@ final class AdminPort: Sendable {
                 if let refusal = tls.refusal(of: request) { return refusal }
                 let backend = backend.withLock { $0 }
                 let router = AdminRouter(
-                    backend: backend, configuration: store, logins: logins, users: access.users,
+                    backend: backend, configuration: store, logins: logins,
+                    users: access.sessionState.users.current,
                     audit: access.audit, log: log)
                 return router.respond(to: request)
             }

@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
@@ -47,7 +48,7 @@ extension InfoReport {
             ("client_recent_max_input_buffer", "\(total.inputBytesMax)"),
             ("client_recent_max_output_buffer", "\(total.outputBytesMax)"),
             ("blocked_clients", "\(total.blockedClients)"),
-            ("tracking_clients", "\(services.trackedKeys.counts.clients)"),
+            ("tracking_clients", "\(services.sessionState.trackedKeys.counts.clients)"),
             ("pubsub_clients", "\(total.subscribers)"),
         ]
     }
@@ -57,8 +58,8 @@ extension InfoReport {
         let used = ProcessFacts.residentBytes
         let peak = max(used, ProcessFacts.residentBytesPeak)
         let storage = services.storage.statistics
-        let scripts = services.scripts.scripts.withLock { (count: $0.count, size: $0.size) }
-        let catalog = services.scripts.functions.withLock { $0 }
+        let scripts = services.sessionState.scripts.withLock { (count: $0.count, size: $0.size) }
+        let catalog = services.sessionState.functions.withLock { $0 }
         return [
             ("used_memory", "\(used)"),
             ("used_memory_human", Self.human(used)),
@@ -111,7 +112,7 @@ extension InfoReport {
     }
 
     var stats: [Line] {
-        let (clients, tracked) = (services.clients, services.trackedKeys.counts)
+        let (clients, tracked) = (services.clients, services.sessionState.trackedKeys.counts)
         return [
             ("total_connections_received", "\(clients.receivedCount - base.connections)"),
             ("total_commands_processed", "\(recent.commands)"),
@@ -125,9 +126,12 @@ extension InfoReport {
             ("keyspace_misses", "\(recent.engine.keysMissed)"),
             ("evicted_keys", "0"),
             ("evicted_clients", "\(clients.evictedCount)"),
-            ("pubsub_channels", "\(services.channels.names(of: .channel).count)"),
-            ("pubsub_patterns", "\(services.channels.names(of: .pattern).count)"),
-            ("pubsubshard_channels", "\(services.channels.names(of: .shardChannel).count)"),
+            ("pubsub_channels", "\(services.sessionState.channels.names(of: .channel).count)"),
+            ("pubsub_patterns", "\(services.sessionState.channels.names(of: .pattern).count)"),
+            (
+                "pubsubshard_channels",
+                "\(services.sessionState.channels.names(of: .shardChannel).count)"
+            ),
             ("tracking_total_keys", "\(tracked.keys)"),
             ("tracking_total_items", "\(tracked.items)"),
             ("tracking_total_prefixes", "\(tracked.prefixes)"),
@@ -184,7 +188,7 @@ extension InfoReport {
 
     var keyspace: [Line] {
         Database.allCases.compactMap { database in
-            let own = shard.keyReader.estimate(keys, in: database)
+            let own = shard.clients.keyReader.estimate(keys, in: database)
             guard own.live > 0 else { return nil }
             let expires = "expires=\(own.expiring),avg_ttl=\(own.averageLeftMs)"
             return ("db\(database)", "keys=\(own.live),\(expires)")

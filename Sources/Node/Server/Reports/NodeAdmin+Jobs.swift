@@ -5,6 +5,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletSessions
 internal import MartletSettings
 
 extension NodeAdmin {

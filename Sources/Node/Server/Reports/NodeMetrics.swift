@@ -6,6 +6,7 @@ internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 

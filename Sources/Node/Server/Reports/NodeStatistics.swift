@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 

@@ -2,6 +2,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletPlatform
 internal import MartletRESP
+internal import MartletSessions
 
 /// What clients ask about the whole node: all loops tell what they have counted.
 extension Shard {
@@ -10,7 +11,7 @@ extension Shard {
         case .info(let arguments):
             let sections = InfoReport.Section.wanted(arguments.dropFirst())
             guard sections.contains(.keyspace) else { return report(sections, KeyCount.none, done) }
-            keyReader.count { [weak self] in self?.report(sections, $0, done) }
+            clients.keyReader.count { [weak self] in self?.report(sections, $0, done) }
         case .latencies(let arguments):
             gatherFigures { shard, parts in done(shard.latencyReport(parts, of: arguments)) }
         case .memory: gatherFigures { shard, parts in done(shard.memoryReport(parts)) }

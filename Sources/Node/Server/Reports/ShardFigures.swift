@@ -2,6 +2,7 @@ internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletMembership
 internal import MartletScripting
+internal import MartletSessions
 
 /// What one shard has counted, taken on its loop to be added up elsewhere.
 struct ShardFigures: Sendable {
@@ -60,15 +61,15 @@ struct ShardFigures: Sendable {
         logs = shard.dataPlane.logStatistics
         writeBytes = shard.dataPlane.writeBytes
         cacheBytes = shard.dataPlane.cacheBytes
-        for session in shard.clients.sessions.all {
+        for session in shard.clients.allSessions {
             inputBytesMax = max(inputBytesMax, session.info.inputBytes)
             outputBytesMax = max(outputBytesMax, session.info.outputBytes)
-            if session.blocked?.hasWaited == true { blockedClients += 1 }
-            if !session.subscriptions.isEmpty { subscribers += 1 }
+            if session.isBlocked { blockedClients += 1 }
+            if session.isSubscribed { subscribers += 1 }
         }
         let scripts = shard.clients.scripts
         (runningScripts, scriptBytes) = (scripts.runningCount, scripts.footprint)
-        idleLuaBytes = scripts.engine.idleFootprint
+        idleLuaBytes = shard.lua.idleFootprint
         (scriptRuns, scriptAborts) = (scripts.runCount, scripts.abortCount)
         nonAtomicCommands = shard.clients.statistics.nonAtomicCommands
         keys = shard.keyCount

@@ -1,6 +1,7 @@
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletSessions
 
 /// What metrics are made of, as one shard's loop has it.
 struct ShardReading: Sendable {

@@ -1,5 +1,6 @@
 internal import MartletAdmin
 internal import MartletPlatform
+internal import MartletSessions
 internal import MartletSettings
 internal import Synchronization
 
@@ -54,7 +55,7 @@ struct PlaintextCounts {
     let peers: Int
 
     init(_ shard: Shard) {
-        clients = shard.clients.sessions.all.count { $0.stream.isPlaintext }
+        clients = shard.clients.allSessions.count { $0.stream.isPlaintext }
         peers = shard.peers.plaintextCount
     }
 }

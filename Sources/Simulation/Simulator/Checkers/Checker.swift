@@ -37,6 +37,7 @@ final class Scene {
     /// Those that have coordinated.
     var standIns = FallbackUses()
     var flushes = Flushes()
+    var health = Health()
     /// How much of what clients were told was judged, and why the rest was not.
     var shares = CheckerCoverage()
     /// When a node last went on after a pause, or a disk at its usual pace.

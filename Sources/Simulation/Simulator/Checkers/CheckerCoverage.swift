@@ -16,5 +16,9 @@ struct CheckerCoverage {
         excuses.add("\(checker.name): \(reason)")
     }
 
+    mutating func noteExcuse(_ excuse: Excuse, _ rule: Rule, count: Int) {
+        if count > 0 { excuses.add("\(rule.rawValue): \(excuse.rawValue)", count) }
+    }
+
     func isJudged(_ number: UInt64) -> Bool { judged.contains(number) }
 }

@@ -52,6 +52,8 @@ struct Damage {
         if erasedNs[key] == nil { erasedNs[key] = timeNs }
     }
 
+    func isLost(_ node: Int) -> Bool { lostMember?.node == node }
+
     func hasCorruption(on node: Int) -> Bool { corrupted[node] != nil }
 
     func wasPutBack(_ key: ObjectKey, on node: Int) -> Bool {

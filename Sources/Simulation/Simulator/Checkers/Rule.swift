@@ -53,6 +53,8 @@ enum Rule: String, CaseIterable, Sendable {
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
     case transactionsAtomic = "transactions atomic"
+    case refusalsHold = "refusals hold"
+    case renewedKeysStay = "renewed keys stay"
     case strictlySerializable = "strictly serializable"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.

@@ -40,11 +40,7 @@ extension CollectionKey {
 struct CollectionClients {
     /// The field or member that is only incremented.
     static let counter = "sum"
-    /// Another type here would change what every recorded seed draws.
     static let types: [CollectionType] = [.hash, .set, .sortedSet, .list, .hyperLogLog]
-    private static let seedOneIn: UInt64 = 5
-    /// Chosen so that the regression seeds of faults with strings have no collections.
-    private static let salt: UInt64 = 1_022_371 << 32
     private static let clientCount = 4
     private static let timeoutNs: UInt64 = 1_500_000_000
     /// Removals and repeated adds pick among so many of a key's latest elements.
@@ -58,11 +54,6 @@ struct CollectionClients {
     private var recent: [[String]]
     private var serial = 0
     private(set) var requests = Tally()
-
-    static func areInRun(of seed: UInt64) -> Bool {
-        var random = SeededRandom(seed: seed ^ salt)
-        return random.next() % seedOneIn == 0
-    }
 
     init(_ cluster: Cluster) {
         self.cluster = cluster

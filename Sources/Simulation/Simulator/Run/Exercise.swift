@@ -48,6 +48,7 @@ public struct Exercise: Sendable, Equatable {
     public var agreement = Tally()
     /// Which faults and actions happened in the same run, before its faults were ended.
     public var pairs = Pairs()
+    public var coverage = Coverage()
 
     /// All that can go wrong, or be wanted, as `faults` names it.
     public static let faultKinds =
@@ -67,5 +68,6 @@ public struct Exercise: Sendable, Equatable {
         excuses.add(other.excuses)
         agreement.add(other.agreement)
         pairs.add(other.pairs)
+        coverage.add(other.coverage)
     }
 }

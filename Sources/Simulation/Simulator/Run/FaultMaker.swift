@@ -307,16 +307,20 @@ final class FaultMaker {
             cluster[node].diskSlowness = Int.random(in: 2...20, using: &random)
             plan(.quicken(node), upToMs: random.oneIn(3) ? Self.lagMsMax : 1000)
         case .nearlyFull:
-            // Every other node refuses as if it had no space at all.
-            let isExhausted = node % 2 == 1
-            for shard in 0..<cluster.shardCount(node) {
-                cluster.post(
-                    .spaceChanged(isLow: true, isExhausted: isExhausted), to: node, shard: shard)
+            // Replicas fill at the same rate, so often all but one are full together.
+            let others = cluster.members.map(\.index).filter { $0 != node }
+            for index in cluster.options.announcesSpace && random.oneIn(2) ? others : [node] {
+                setFull(index, sinceNs: cluster[index].fullSinceNs ?? cluster.timeNs)
+                plan(.space(index), upToMs: 800)
             }
-            plan(.space(node), upToMs: 800)
         default: return false
         }
         return true
+    }
+
+    private func setFull(_ node: Int, sinceNs: UInt64?) {
+        cluster[node].fullSinceNs = sinceNs
+        for index in 1...cluster.nodes.count { cluster.announceSpace(to: index) }
     }
 
     /// Something else takes the machine's processors.
@@ -376,10 +380,7 @@ final class FaultMaker {
             cluster[node].passMsMin = 0
             scene.lastResumeNs = cluster.timeNs
         case .weather: cluster.weather = plan.options.weather
-        case .space(let node):
-            for shard in 0..<cluster.shardCount(node) {
-                cluster.post(.spaceChanged(isLow: false), to: node, shard: shard)
-            }
+        case .space(let node): setFull(node, sinceNs: nil)
         case .flush(let node, let skewMs):
             skew(node, skewMs)
             if flush(node) { note(.flush, node) }

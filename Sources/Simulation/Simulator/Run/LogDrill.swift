@@ -25,7 +25,6 @@ final class LogDrill {
     private var cluster: Cluster { scene.cluster }
     private var random: SeededRandom
     private let faults: LogFaults
-    private let janitors: Janitors
     private let reshaping: Reshaping?
     private let isHealthy: Bool
     private let changesModes: Bool
@@ -58,7 +57,6 @@ final class LogDrill {
         scene = Scene(try Cluster(options))
         (isHealthy, changesModes) = (kinds.isEmpty, kinds.isEmpty && random.oneIn(2))
         faults = LogFaults(scene.cluster, kinds: kinds, seed: random.next())
-        janitors = Janitors(scene.cluster)
         let losesData = kinds.contains(where: \.losesData)
         // What one replica has alone is lost with it.
         let mayLose =
@@ -148,7 +146,7 @@ final class LogDrill {
 
     private func anyNode() -> Int? {
         cluster.members.filter { node in
-            cluster.isServing(node.index) && node.process.map(janitors.has) == true
+            cluster.isServing(node.index)
         }
         .randomElement(using: &random)?.index
     }
@@ -200,17 +198,7 @@ final class LogDrill {
             cluster.listeners[cluster.submit(words.map { Array($0.utf8) }, at: node)] = done
             return
         }
-        let keys = history.accounts.filter { account in commands.contains { $0.contains(account) } }
-        let options = Transaction.Options(
-            id: process.shards[0].janitor.nextID(), leaseMs: isHealthy ? 12_000 : 3000,
-            keys: keys.map { TransactionKey(Array($0.utf8), in: .zero) })
-        let body = TransferDrill.list(commands.map { $0.joined(separator: " ") })
-        cluster.run(MultiKeyPlan(transaction: body, options), at: node) { plan, reply in
-            if let aftermath = plan.transaction?.aftermath {
-                process.shards[0].janitor.note(aftermath)
-            }
-            done(reply)
-        }
+        cluster.execute(commands, at: node, done: done)
     }
 
     /// A member that has left is killed without a drain, and a transaction may give up while its
@@ -253,7 +241,6 @@ final class LogDrill {
     }
 
     private func step() {
-        janitors.tend(sweeps: false)
         cluster.wait(
             ms: UInt64.random(
                 in: 1...2 * UInt64(cluster.options.weather.messageMs) + 8, using: &random))

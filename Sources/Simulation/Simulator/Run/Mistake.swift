@@ -93,6 +93,9 @@ enum Mistake: Sendable {
         /// Nothing but a `LogDrill`.
         static let logs = Needs(rawValue: 1 << 32)
 
+        /// The workloads of sessions.
+        static let sessions = Needs(rawValue: 1 << 33)
+
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
             if contains(.fallbacks) { return 0 }
@@ -115,6 +118,10 @@ enum Mistake: Sendable {
             .trustsOwnStore, .acknowledgesUnsynced, .movesWithoutLog, .countsRestoredReplica,
             .expiresWithoutLogging, .forgetsIntents, .restartsCounters:
             .logs
+        case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
+            .storesRefusedWrites, .publishesOwnExpiry:
+            [.focus, .sessions]
+        case .purgesHeldKeys: [.focus, .sessions, .quickPurges]
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability
@@ -178,6 +185,8 @@ enum Mistake: Sendable {
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
+        case .storesRefusedWrites: [.nearlyFull]
+        case .publishesOwnExpiry: [.stop, .isolation]
         case .takesCutForForgotten: [.isolation, .stop]
         case .handsOverBeforeStoring: [.isolation, .slowDisk, .powerLoss]
         case .servesUnconfirmed: [.crash]

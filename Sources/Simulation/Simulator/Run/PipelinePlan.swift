@@ -13,8 +13,8 @@ struct PipelinePlan {
     var ownKeys: Int
     /// Keys with siblings that they share with all other clients.
     var siblingKeys: Int
-    /// What a session takes before it lets its client wait.
-    var pendingMax: Int
+    /// Whether they send multi-key commands. Their checkers follow only those that run key by key.
+    var usesSeveralKeys = false
     /// Bytes of the longer values.
     var valueSizeMax: Int
 
@@ -28,7 +28,6 @@ struct PipelinePlan {
         commandsMax = draw([300, 600, 1200])
         sharedKeys = draw([1, 2, 4, 8])
         ownKeys = draw([1, 2, 4, 8])
-        pendingMax = draw([2, 16, 1024, 1024])
         self.siblingKeys = siblingKeys
         self.valueSizeMax = min(valueSizeMax, 4096)
     }

@@ -76,7 +76,7 @@ struct PipelineWords {
         case 6: return drawNumber(key, &random)
         case 7: return drawDeadline(key, &random)
         case 8: return drawRemoval(key, &random)
-        default: return drawSeveral(key, &random)
+        default: return plan.usesSeveralKeys ? drawSeveral(key, &random) : drawSet(key, &random)
         }
     }
 

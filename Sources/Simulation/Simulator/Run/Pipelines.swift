@@ -78,11 +78,12 @@ final class Pipelines {
     private func reconnect(_ client: PipelineClient) {
         if let connection = client.connection, !connection.isBroken {
             guard connection.openCount == 0, random.oneIn(2) else { return }
+            connection.close()
         }
         let node = Int.random(in: 1...cluster.nodes.count, using: &random)
         let loop = Int.random(in: 0..<8, using: &random)
         client.connection = cluster.connect(
-            to: node, loop: loop, wanted, pendingMax: plan.pendingMax)
+            to: node, loop: loop, wanted)
     }
 
     private func send(_ client: PipelineClient) {

@@ -9,10 +9,6 @@ struct Plan {
     /// Clocks are wrong by no more than this, in ms; within the drift that stamps may have, mostly.
     static let skewMsMax = 2000
 
-    /// From this seed on, half of the runs are at the highest feature level, and so take locks.
-    /// Lower seeds keep the runs that the regression seeds were recorded for.
-    private static let freshSeedMin: UInt64 = 1 << 30
-
     /// Bounds of what is under way that some runs reach.
     private static let boundTight = 4
 
@@ -45,6 +41,10 @@ struct Plan {
     var hasScans = false
     /// Whether there are clients of collections.
     var hasCollections = false
+    /// Clients of transactions, scripts and blocking commands; nil for none.
+    var workloads: SessionPlan?
+    /// Steps before the first fault, in which `ordered` mode has to behave like one Redis.
+    var healthySteps = 0
     /// Whether a `RaceDrill` follows the run, or replaces it.
     var hasRaces = false
     var hasOnlyRaces = false
@@ -62,18 +62,9 @@ struct Plan {
             self.init(dataOf: seed, mistake, random: &random)
         }
         if case .none = mistake {
-            var release = SeededRandom(seed: seed &* 19)
-            let isRecent = seed >= Self.freshSeedMin && storm == nil && release.oneIn(2)
-            let old: FeatureLevel = isRecent ? .collections : .initial
-            options.builds = Upgrades.firstBuilds(of: seed, nodes: options.nodes, old: old)
-            if options.builds != nil { options.featureLevel = old }
-            hasCollections =
-                storm == nil && options.builds == nil && CollectionClients.areInRun(of: seed)
-            var apart = SeededRandom(seed: seed &* 5)
-            hasRaces = apart.oneIn(5)
-            if seed >= Self.freshSeedMin, storm == nil, options.builds == nil, apart.oneIn(2) {
-                options.featureLevel = .highest
-            }
+            drawFeatures(&random)
+        } else if mistake.needs.contains(.sessions) {
+            keepToSessions(&random)
         } else {
             hasCollections = mistake.needs.contains(.collections)
             hasOnlyRaces = mistake.needs.contains(.races)
@@ -82,6 +73,7 @@ struct Plan {
             options.mode = .available
         }
         if hasCollections { options.featureLevel = .highest }
+        pipelines?.usesSeveralKeys = options.mode == .available
     }
 
     private init(dataOf seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
@@ -288,6 +280,9 @@ struct Plan {
             + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
             + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
             + "\(hasCollections ? ", collections" : "")"
-            + "\(mode); faults: \(names)"
+            + (workloads.map {
+                ", workloads \($0.features.map(\.rawValue)) \($0.modes.map(\.rawValue))"
+            } ?? "")
+            + ", level \(options.featureLevel)\(mode); faults: \(names)"
     }
 }

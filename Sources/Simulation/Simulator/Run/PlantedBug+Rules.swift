@@ -61,6 +61,9 @@ extension PlantedBug {
             .expiresWithoutLogging, .forgetsIntents, .restartsCounters:
             [.strictlySerializable]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
+        case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
+        case .hidesScriptWrites, .storesRefusedWrites: [.refusalsHold]
+        case .publishesOwnExpiry, .purgesHeldKeys: [.renewedKeysStay]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

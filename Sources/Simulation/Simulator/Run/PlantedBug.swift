@@ -283,6 +283,13 @@ public struct PlantedBug: Sendable {
         case .wakesNewestWaiter: ("the newest blocked client gets the element", 100)
         case .leaverKeepsTurn: ("a served client does not pass its turn on", 100)
         case .waitsAtFormerHome: ("a blocked client stays with its key's former home", 300)
+        case .skipsRepeatedKeys: ("a store onto its own source is no transaction", 300)
+        case .skipsTransactionOnce: ("a command under DCALL ONCE is no transaction", 300)
+        case .splitsBlocks: ("a command without keys splits its MULTI block", 300)
+        case .hidesScriptWrites: ("a script's error after a write says not-done", 100)
+        case .storesRefusedWrites: ("a write is stored although its quorum is full", 300)
+        case .publishesOwnExpiry: ("a stale replica publishes an expiry", 1000)
+        case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

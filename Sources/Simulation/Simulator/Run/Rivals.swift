@@ -59,6 +59,7 @@ final class Rivals {
         var nodes = Array((1...cluster.nodes.count).shuffled(using: &random).prefix(3))
         // Two who ask the same node meet there before others hear of either.
         if random.oneIn(2) { nodes.append(nodes[0]) }
+        for connection in connections { connection.close() }
         connections = nodes.compactMap { cluster.connect(to: $0, loop: 0, wanted) }
         guard late.isEmpty, let node = nodes.first, random.oneIn(2) else { return }
         for other in 1...cluster.nodes.count where other != node && !random.oneIn(4) {

@@ -26,6 +26,8 @@ final class Simulation {
     private var keyspaces: KeyspaceAdmins
     private let pipelines: Pipelines?
     private let scanner: Scanner
+    private let workloads: SessionWorkloads?
+    private var groupChecker: GroupChecker
     private var renewals: Renewals?
     private var collections: CollectionClients?
     private let reshaping: Reshaping?
@@ -42,6 +44,7 @@ final class Simulation {
     private var waitsJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
+    private var faultsNs: Range<UInt64> = 0..<0
     /// A client that has waited so long gives up; what it asked for may happen all the same.
     private static let patienceNs: UInt64 = 1_500_000_000
     /// How long after healing somebody may still be missed by anybody, in ms: suspicions of a cut
@@ -73,6 +76,9 @@ final class Simulation {
         keyspaces = KeyspaceAdmins(scene, plan.keyspaces)
         pipelines = plan.pipelines.map { [scene] in Pipelines(scene, $0, &random) }
         scanner = Scanner(scene, &random)
+        workloads = plan.workloads.map { [scene] in SessionWorkloads(scene, $0, seed: random.next())
+        }
+        groupChecker = GroupChecker(scene)
         renewals = Renewals(scene.cluster, mistake)
         collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
         reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
@@ -106,16 +112,21 @@ final class Simulation {
         if plan.hasOnlyRaces { return drillRaces() }
         if let storm { return run(storm) }
         keyspaces.setUp()
+        workloads?.setUp()
         renewals?.provoke()
         let firstEpoch = cluster.reigns.newestEpoch
+        for _ in 0..<plan.healthySteps where !isBroken { healthyStep() }
+        let firstFaultNs = cluster.timeNs
         for number in 0..<plan.steps {
             if plan.lulls.contains(number) { lull() }
             step(makesFaults: true, msMax: plan.stepMsMax)
             guard !isBroken else { return }
         }
+        faultsNs = firstFaultNs..<cluster.timeNs
         noteHappened(sinceEpoch: firstEpoch)
         heal()
         if !isBroken { observe(.healed) }
+        if !isBroken { checkWorkloads() }
         let hasPurged = !isBroken && purges() && compares()
         if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
         if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
@@ -123,6 +134,19 @@ final class Simulation {
         if !isBroken, plan.hasRaces { drillRaces() }
         if !isBroken, plan.hasRaces { drillLogs() }
         takeDriverViolations()
+    }
+
+    /// Sessions and planned changes of the topology, without faults.
+    private func healthyStep() {
+        workloads?.step(mayDisconnect: false)
+        reshaping?.step()
+        cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
+        scene.health.sample(cluster, scene.damage, hasFaults: false)
+    }
+
+    private func checkWorkloads() {
+        scene.health.sample(cluster, scene.damage, hasFaults: true)
+        for group in workloads?.groups ?? [] { groupChecker.check(group) }
     }
 
     private func step(makesFaults: Bool, msMax: Int) {
@@ -136,9 +160,11 @@ final class Simulation {
         pipelines?.step()
         renewals?.step()
         collections?.step()
+        workloads?.step(mayDisconnect: true)
         if plan.hasScans { scanner.step() }
         reshaping?.step()
         upgrades?.step()
+        scene.health.sample(cluster, scene.damage, hasFaults: true)
         cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &random))
     }
 
@@ -277,7 +303,8 @@ final class Simulation {
         case .damaged(let node, let key, let cause):
             scene.noteDamage(of: key, on: node, cause)
         case .hintsEvicted(let node, let positions):
-            for key in scene.history.keys where positions.contains(key.position) {
+            for key in scene.history.keys + (workloads?.groups.flatMap(\.objectKeys) ?? [])
+            where positions.contains(key.position) {
                 observe(.damaged(node: node, key, .eviction))
             }
         case .usedFallback(let key, let hasCoordinated):
@@ -348,6 +375,8 @@ final class Simulation {
         reshaping?.finish()
         guard !isBroken, reunites() else { return }
         upgrades?.finish()
+        workloads?.finish()
+        guard !isBroken else { return }
         // All deadlines pass, by every clock, and no loop takes itself for overloaded any more.
         let errorMs = min(Int(cluster.clockErrors.spreadMs), Self.clocksMs)
         let deadlinesMs = errorMs + Workload.lifeMsMax
@@ -363,6 +392,7 @@ final class Simulation {
         scene.isSettled = true
         observe(.drained)
         guard compares() else { return }
+        workloads?.readAll()
         readEverything()
         scanner.finish()
         for index in 1...cluster.nodes.count { cluster.sweep(index) }
@@ -590,6 +620,12 @@ final class Simulation {
         exercise.checks.add(Rule.waitersServed.rawValue, waitsJudged)
         exercise.checks.add(Rule.transactionsAtomic.rawValue, transfersJudged)
         exercise.checks.add(Rule.strictlySerializable.rawValue, logsJudged)
+        exercise.checks.add(groupChecker.cases)
+        exercise.requests.add("acknowledged in sessions", groupChecker.acknowledged)
+        exercise.requests.add("of these, found strictly serializable", groupChecker.ordered)
+        exercise.coverage = Coverage(
+            workloads?.groups.filter { $0.calls.contains { faultsNs.contains($0.startNs) } } ?? [],
+            happened: happened)
         exercise.excuses = scene.shares.excuses
         if storm == nil, scene.findings.isEmpty { countJudged(&exercise) }
         for promise in Agreement.Promise.allCases {

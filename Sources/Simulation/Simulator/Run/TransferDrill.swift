@@ -11,35 +11,6 @@ internal import MartletRESP
 /// They move money between accounts and jobs between queues, and raise two counters together. No
 /// client may ever see a part of a transaction, and without crashes none may fail.
 final class TransferDrill {
-    /// Like a script: it learns the second account only after reading the first, and overwrites
-    /// both.
-    private struct Transfer: TransactionBody {
-        let from: String
-        let to: String
-        var balances: [Int64] = []
-        var stage = 0
-
-        mutating func restart() { (balances, stage) = ([], 0) }
-
-        mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
-            defer { stage += 1 }
-            balances += replies.compactMap(TransferDrill.number)
-            let requests: [(String, Operation)]
-            switch stage {
-            case 0: requests = [(from, .get)]
-            case 1: requests = [(to, .get)]
-            case 2:
-                requests = [
-                    (from, Operation("SET", "\(balances[0] - 3)")),
-                    (to, Operation("SET", "\(balances[1] + 3)")),
-                ]
-            default: return .finished(.ok)
-            }
-            return .requests(
-                requests.map { KeyRequest(key: Array($0.utf8), operation: $1, database: .zero) },
-                command: "eval")
-        }
-    }
 
     private enum Disturbance: CaseIterable { case none, moves, crashes }
 
@@ -57,7 +28,6 @@ final class TransferDrill {
     private let reshaping: Reshaping?
     /// The node and process of each client's command in flight.
     private var open = [(node: Int, process: Process)?](repeating: nil, count: clientCount)
-    private let janitors: Janitors
     private var down: (node: Int, untilNs: UInt64)?
     private var nextCrashNs: UInt64 = 0
     private(set) var judgedCount = 0
@@ -72,7 +42,6 @@ final class TransferDrill {
         }
         options.bounds.inlineCells = random.oneIn(2) ? 1 : nil
         scene = Scene(try Cluster(options))
-        janitors = Janitors(scene.cluster)
         let wishes = Reshaping.Wish.allCases.filter { $0 != .lose } + [.join, .leave]
         reshaping = disturbance == .moves ? Reshaping(scene, wishes: wishes, &random) : nil
         self.random = random
@@ -84,7 +53,9 @@ final class TransferDrill {
             + ["RPUSH ready " + Self.jobs.joined(separator: " ")]
         let numbers = setup.map { cluster.submit($0, at: 1) }
         wait(msMax: 10_000) { numbers.allSatisfy { cluster.clients[$0].reply != nil } }
-        guard numbers.allSatisfy({ cluster.clients[$0].reply?.isError == false }) else { return }
+        guard numbers.allSatisfy({ cluster.clients[$0].reply?.isError == false }) else {
+            return fail("the accounts cannot be created")
+        }
         let steps = disturbance == .crashes ? 3 * Self.steps : Self.steps
         for _ in 0..<steps where scene.findings.isEmpty && !cluster.isBroken {
             for client in open.indices where !isBusy(client) && random.oneIn(2) { begin(client) }
@@ -110,14 +81,8 @@ final class TransferDrill {
         open[client].map { cluster[$0.node].process === $0.process } ?? false
     }
 
-    /// A single node holds its clients back until it has swept.
     private func anyNode() -> Int? {
-        cluster.members.map(\.index).filter { node in
-            guard cluster.isServing(node), let process = cluster[node].process,
-                janitors.has(process)
-            else { return false }
-            return cluster.nodes.count > 1 || !process.shards[0].janitor.isSweeping
-        }.randomElement(using: &random)
+        cluster.members.map(\.index).filter(cluster.isServing).randomElement(using: &random)
     }
 
     private func begin(_ client: Int) {
@@ -127,28 +92,17 @@ final class TransferDrill {
         )
         switch Int.random(in: 0..<8, using: &random) {
         case 0, 1:
-            run(Transfer(from: accounts[0], to: accounts[1]), on: [accounts[0]], client, node)
-        case 2:
-            let commands = ["DECRBY \(accounts[0]) 5", "INCRBY \(accounts[1]) 5"]
-            run(Self.list(commands), on: Array(accounts[..<2]), client, node)
-        case 3:
-            run(Self.list(["LMOVE \(queues[0]) \(queues[1]) LEFT RIGHT"]), on: queues, client, node)
-        case 4:
-            run(Self.list(["INCR first", "INCR second"]), on: ["first", "second"], client, node)
+            // It meets the second account only after reading the first, and overwrites both.
+            let (from, to) = (accounts[0], accounts[1])
+            let script = "GET \(from); GET \(to); SET \(from) $0-3; SET \(to) $1+3"
+            run([["EVAL", script, "1", from]], client, node)
+        case 2: run([["DECRBY", accounts[0], "5"], ["INCRBY", accounts[1], "5"]], client, node)
+        case 3: run([["LMOVE", queues[0], queues[1], "LEFT", "RIGHT"]], client, node)
+        case 4: run([["INCR", "first"], ["INCR", "second"]], client, node)
         case 5: auditAccounts(client, node)
         case 6: auditQueues(client, node)
         default: auditCounters(client, node)
         }
-    }
-
-    static func list(_ commands: [String]) -> CommandList {
-        let items = commands.map { text -> CommandList.Item in
-            let words = text.split(separator: " ").map { Array($0.utf8) }
-            guard let run = CommandRun(Invocation.interpret(arguments: words), named: "", in: .zero)
-            else { fatalError("\(text) cannot run in a transaction") }
-            return .command(run)
-        }
-        return CommandList(items, watches: [])
     }
 
     static func number(_ reply: Reply) -> Int64? {
@@ -156,43 +110,33 @@ final class TransferDrill {
     }
 
     private func run(
-        _ body: some TransactionBody, on keys: [String], isOptimistic: Bool = false, _ client: Int,
+        _ commands: [[String]], _ client: Int,
         _ node: Int, check: @escaping ([Reply]) -> Void = { _ in }
     ) {
         guard let process = cluster[node].process else { fatalError("the node is down") }
-        var options = Transaction.Options(
-            id: process.shards[0].janitor.nextID(), leaseMs: Self.leaseMs,
-            keys: keys.map { TransactionKey(Array($0.utf8), in: .zero) })
-        if isOptimistic {
-            (options.mayWrite, options.optimisticSinceMs) = (false, cluster.now(node).wallMs - 250)
-        }
+        let text = Text.show(commands)
         open[client] = (node, process)
         let startedNs = cluster.timeNs
-        cluster.run(MultiKeyPlan(transaction: body, options), at: node) {
-            [unowned self] plan, reply in
+        cluster.execute(commands, at: node) { [unowned self] reply in
             open[client] = nil
-            if let aftermath = plan.transaction?.aftermath {
-                process.shards[0].janitor.note(aftermath)
-            }
             if case .array(let replies) = reply, !replies.contains(where: \.isError) {
                 check(replies)
             }
             if cluster.timeNs > startedNs + UInt64(Self.leaseMs - 1000) * 1_000_000 {
-                fail("a transaction on \(keys) has waited for a lease to end")
+                fail("\(text) has waited for a lease to end")
             }
             guard disturbance == .none else { return }
-            if reply.isError { fail("a transaction on \(keys) has failed: \(reply)") }
+            if reply.isError { fail("\(text) has failed: \(reply)") }
             if cluster.timeNs > startedNs + 3_500_000_000 {
-                fail("a transaction on \(keys) starves")
+                fail("\(text) starves")
             }
         }
     }
 
     private func auditAccounts(_ client: Int, _ node: Int) {
-        let read = Self.list(["MGET " + Self.accounts.joined(separator: " ")])
-        run(read, on: Self.accounts, isOptimistic: random.oneIn(2), client, node) {
-            [unowned self] in
-            guard case .array(let values) = $0[0] else { return }
+        let reads =
+            random.oneIn(2) ? [["MGET"] + Self.accounts] : Self.accounts.map { ["GET", $0] }
+        run(reads, client, node) { [unowned self] values in
             let balances = values.compactMap(Self.number)
             judgedCount += 1
             if balances.reduce(0, +) != 100 * Self.accounts.count {
@@ -202,7 +146,7 @@ final class TransferDrill {
     }
 
     private func auditQueues(_ client: Int, _ node: Int) {
-        run(Self.list(Self.queues.map { "LRANGE \($0) 0 -1" }), on: Self.queues, client, node) {
+        run(Self.queues.map { ["LRANGE", $0, "0", "-1"] }, client, node) {
             [unowned self] lists in
             var jobs: [String] = []
             for case .array(let list) in lists {
@@ -248,7 +192,6 @@ final class TransferDrill {
             cluster.start(node)
             (down, nextCrashNs) = (nil, cluster.timeNs + 400_000_000)
         }
-        janitors.tend(sweeps: nextCrashNs > 0)
         // Nothing hangs here, so only a deadlock makes a round go on without a lock.
         for node in cluster.members where disturbance != .moves && scene.findings.isEmpty {
             if node.process?.shards.contains(where: { $0.plane.counters.lockTimeouts > 0 }) == true

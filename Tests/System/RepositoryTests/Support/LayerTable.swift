@@ -4,8 +4,9 @@ struct LayerTable {
     let pure = [
         "Essentials", "HashSlots", "Hashing", "Histories", "Injection", "MartletBuild",
         "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records", "RDB",
+        "ScriptInterface",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
-        "ControlPlane", "Engine", "Jobs",
+        "ControlPlane", "Engine", "Jobs", "Sessions",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
     let edges = ["Platform", "Storage", "TLS"]

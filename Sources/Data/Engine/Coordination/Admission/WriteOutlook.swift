@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
@@ -58,6 +59,7 @@ struct WriteOutlook {
         let ownMax: WriteNeeds.Space =
             context.routing.featureLevel >= .diskReserve ? .bookkeeping : .expiry
         if context.isSpaceExhausted || context.isSpaceLow && needs.space > ownMax { return false }
+        if injected(.storesRefusedWrites) { return true }
         var replicas = context.routing.replicas(of: request.key)
         if context.routing.access(to: request.key).isLogged {
             replicas = context.routing.logReplicas(of: context.routing.partition(of: request.key))

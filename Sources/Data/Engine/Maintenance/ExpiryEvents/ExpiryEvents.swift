@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
@@ -131,6 +132,7 @@ struct ExpiryEvents: MaintenanceJob {
         guard context.home(of: check.key) == context.routing.node else {
             return end(check, isConfirmed: false, &store, &context)
         }
+        if injected(.publishesOwnExpiry) { return decide(check, &store, &context) }
         let others = replicas.nodes[..<replicas.primaries].filter {
             $0 != context.routing.node && !context.routing.isLost($0)
         }

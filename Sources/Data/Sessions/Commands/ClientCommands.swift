@@ -1,0 +1,166 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletRESP
+
+/// CLIENT: what a client says about itself and asks about others, those of all loops.
+struct ClientCommands: CommandHandler {
+    let session: ClientSession
+
+    static let handlers: Handlers = [
+        .clientID: { group, _ in group.answer(.integer(group.info.id)) },
+        .clientSetName: { $0.setName($1[2]) },
+        .clientGetName: { group, _ in
+            group.answer(group.info.name.isEmpty ? .null : .bulk(group.info.name))
+        },
+        .clientSetInfo: { $0.setInfo($1[2], $1[3]) },
+        .clientInfo: { group, _ in
+            group.answer(.verbatim(Array((group.session.listLine + "\n").utf8)))
+        },
+        .clientList: { $0.listClients($1) },
+        .clientKill: { $0.killClients($1) },
+        .clientNoEvict: { $0.setFlag($1[2]) { $0.isExemptFromEviction = $1 } },
+        .clientNoTouch: { $0.setFlag($1[2]) { $0.leavesUseUnchanged = $1 } },
+        .clientPause: { $0.pauseClients($1) },
+        .clientUnpause: { group, _ in group.unpauseClients() },
+        .clientUnblock: { $0.unblock($1) },
+    ]
+
+    private func setName(_ name: [UInt8]) {
+        if let refusal = ClientName.refusal(of: name) { return answer(.error(refusal)) }
+        info.name = String(decoding: name, as: UTF8.self)
+        answer(.ok)
+    }
+
+    private func setInfo(_ attribute: [UInt8], _ value: [UInt8]) {
+        let name = Keyword(attribute)
+        guard name == "lib-name" || name == "lib-ver" else {
+            let shown = String(decoding: attribute, as: UTF8.self)
+            return answer(.error("ERR Unrecognized option '\(shown)'"))
+        }
+        let shown = name == "lib-name" ? "lib-name" : "lib-ver"
+        if let refusal = ClientName.refusal(of: value, shown) { return answer(.error(refusal)) }
+        let text = String(decoding: value, as: UTF8.self)
+        if name == "lib-name" { info.libraryName = text } else { info.libraryVersion = text }
+        answer(.ok)
+    }
+
+    private func setFlag(_ text: [UInt8], _ set: (ClientInfo, Bool) -> Void) {
+        switch Keyword(text) {
+        case "on": set(info, true)
+        case "off": set(info, false)
+        default: return answer(.error("ERR syntax error"))
+        }
+        answer(.ok)
+    }
+
+    // MARK: LIST
+
+    func listClients(_ arguments: [[UInt8]]) {
+        let filter: ClientFilter
+        do throws(CommandFailure) {
+            filter = try ClientFilter(listArguments: arguments)
+        } catch {
+            return answer(.error(error.text))
+        }
+        let listing = ClientListing(
+            filter, number: reserveReply(), bytesMax: desk.configuration.clientOutputBytesMax,
+            desk.shared.locks)
+        desk.sessions.listings.add(listing, desk)
+    }
+
+    // MARK: KILL
+
+    func killClients(_ arguments: [[UInt8]]) {
+        let filter: ClientFilter
+        do throws(CommandFailure) {
+            filter = try ClientFilter(killArguments: arguments, own: info.id, users: desk.users)
+        } catch {
+            return answer(.error(error.text))
+        }
+        // The client that asks must still get its answer.
+        let own = info.id
+        if filter.matches(session) { session.closeAfterReply() }
+        let isOld = arguments.count == 3
+        answerGathered({ $0.sessions.close(filter, except: own) }) { _, counts in
+            Self.killed(counts.reduce(0, +), isOld: isOld)
+        }
+    }
+
+    private static func killed(_ count: Int, isOld: Bool) -> Reply {
+        guard isOld else { return .integer(Int64(count)) }
+        return count > 0 ? .ok : .error("ERR No such client")
+    }
+
+    // MARK: UNBLOCK
+
+    private func unblock(_ arguments: [[UInt8]]) {
+        guard arguments.count <= 4 else { return answer(.error("ERR syntax error")) }
+        let reply: Reply
+        switch arguments.count == 4 ? Keyword(arguments[3]) : "timeout" {
+        case "timeout": reply = .nullArray
+        case "error": reply = .error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+        default: return answer(.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
+        }
+        guard let id = Int64(decimal: arguments[2]) else {
+            return answer(.error("ERR value is not an integer or out of range"))
+        }
+        answerGathered { desk -> Bool in
+            let blocked = desk.sessions.all.first { $0.info.id == id }?.blocked
+            blocked?.stop(with: reply)
+            return blocked != nil
+        } _: { _, found in
+            .integer(found.contains(true) ? 1 : 0)
+        }
+    }
+
+    // MARK: PAUSE
+
+    func pauseClients(_ arguments: [[UInt8]]) {
+        guard let ms = Int64(decimal: arguments[2]) else {
+            return answer(.error("ERR timeout is not an integer or out of range"))
+        }
+        guard ms >= 0 else { return answer(.error("ERR timeout is negative")) }
+        var kind = ClientPause.Kind.all
+        if arguments.count > 3 {
+            switch Keyword(arguments[3]) {
+            case "write" where arguments.count == 4: kind = .writes
+            case "all" where arguments.count == 4: kind = .all
+            default: return answer(.error("ERR PAUSE mode must be WRITE or ALL"))
+            }
+        }
+        let pauseMs = UInt64(min(ms, Self.pauseMsMax))
+        answerGathered({ [kind] in $0.pause(kind, ms: pauseMs) }) { _, _ in .ok }
+    }
+
+    private static let pauseMsMax: Int64 = 24 * 3_600_000
+
+    func unpauseClients() {
+        answerGathered({ $0.pause.end() }) { _, _ in .ok }
+    }
+}
+
+extension SessionTable {
+    /// Closes the clients that `filter` matches and returns how many; `own` is left to itself.
+    func close(_ filter: ClientFilter, except own: Int64) -> Int {
+        let matching = all.filter { filter.matches($0) }
+        for session in matching where session.info.id != own { session.close() }
+        return matching.count
+    }
+}
+
+extension ClientInfo {
+    /// The command that came last, as CLIENT LIST writes it.
+    var commandName: String { lastCommand?.description ?? "NULL" }
+}
+
+extension ClientDesk {
+    func pause(_ kind: ClientPause.Kind, ms: UInt64) {
+        guard ms > 0 else { return }
+        let untilNs = loop.now.monotonicNs + ms * 1_000_000
+        pause.begin(kind, untilNs: untilNs)
+        // One for all: clients may ask for any number of pauses.
+        let leftNs = pause.untilNs - min(pause.untilNs, loop.now.monotonicNs)
+        cancelPauseTimer?()
+        cancelPauseTimer = loop.schedule(afterMs: leftNs / 1_000_000 + 1) { [pause] in pause.end() }
+    }
+}

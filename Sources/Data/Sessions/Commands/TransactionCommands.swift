@@ -1,0 +1,305 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+
+/// `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
+///
+/// Commands are kept in their own words until `EXEC`, which waits for all before it and lets
+/// nothing after it overtake. `BlockPlan` says how they run.
+struct TransactionCommands: CommandHandler {
+    let session: ClientSession
+
+    static let handlers: Handlers = [
+        .multi: { group, _ in group.open() },
+        .discard: { group, _ in group.discard() },
+        .exec: { $0.execute($1) },
+        .watch: { $0.watch(Array($1.dropFirst())) },
+        .unwatch: { group, _ in group.unwatch() },
+    ]
+
+    private func open() {
+        guard state.queued == nil else {
+            return answer(.error("ERR MULTI calls can not be nested"))
+        }
+        state.queued = QueuedTransaction()
+        answer(.ok)
+    }
+
+    private func discard() {
+        guard state.queued != nil else { return answer(.error("ERR DISCARD without MULTI")) }
+        state.forget(desk.node)
+        answer(.ok)
+    }
+
+    private func unwatch() {
+        state.watches = []
+        answer(.ok)
+    }
+
+    private var state: SessionTransaction {
+        get { session.transaction }
+        nonmutating _modify { yield &session.transaction }
+    }
+
+    // MARK: Between MULTI and EXEC
+
+    static let carriedOutAtOnce: [CommandID] = [
+        .exec, .discard, .multi, .watch, .quit, .reset,
+    ]
+
+    /// Keeps a command for `EXEC`; false for one that is carried out at once.
+    func enqueue(_ invocation: MartletCommands.Invocation) -> Bool {
+        switch invocation {
+        case .session(let id, _):
+            if Self.carriedOutAtOnce.contains(id) { return false }
+        case .failure(let reply) where !Self.failsWhenCarriedOut(reply):
+            if session.pending.command == .exec { abort(reply) } else { refuseQueued(reply) }
+            return true
+        case .key, .plan, .failure: break
+        }
+        let command = session.pending.command
+        // Between the replies of EXEC there is nothing to leave out, and no room for more.
+        if let command,
+            CommandTable.spec(command).flags.contains(.noMulti) || command == .clientReply
+                || command.changesSubscriptions
+        {
+            refuseQueued(.error("ERR Command not allowed inside a transaction"))
+            return true
+        }
+        let words = (0..<session.input.parser.argumentCount).map {
+            session.input.parser.argument($0)
+        }
+        // Users who may run everything on all keys are not screened, but may lack channels.
+        if let command, command.publishes, let denial = session.user.denial(of: ArgumentList(words))
+        {
+            session.note(denial, isInTransaction: true)
+            session.reject(command, denial.reply)
+            return true
+        }
+        let queued = QueuedTransaction.Command(words, command, invocation) {
+            session.planner.plan($0, ArgumentList(words), size: 0, in: session.options.database)
+                == .direct
+        }
+        answer(state.queued?.append(queued, sizeMax: desk.configuration.commandBytesMax) ?? .ok)
+        return true
+    }
+
+    /// An `EXEC` that cannot be carried out ends the transaction.
+    func abort(_ reply: Reply) {
+        state.forget(desk.node)
+        guard case .error(let text) = reply else { return answer(reply) }
+        let reason = text.hasPrefix("ERR ") ? text.dropFirst(4) : text[...]
+        answer(.error("EXECABORT Transaction discarded because of: \(reason)"))
+    }
+
+    /// Rejects a command, and with it the transaction, if one is open.
+    func refuseQueued(_ reply: Reply) {
+        answer(state.queued?.refuse(reply) ?? reply)
+    }
+
+    /// Redis queues a command whose name and number of words are right, and reads the rest when its
+    /// turn comes.
+    private static func failsWhenCarriedOut(_ reply: Reply) -> Bool {
+        guard case .error(let text) = reply else { return true }
+        return !CommandFailure.saysNoCommand(text) && !text.hasPrefix("ERR key exceeds")
+    }
+
+    // MARK: WATCH
+
+    /// Remembers how the keys are now, as a quorum has them.
+    private func watch(_ keys: [[UInt8]]) {
+        guard state.queued == nil else {
+            return answer(.error("ERR WATCH inside MULTI is not allowed"))
+        }
+        guard state.watches.count + keys.count <= Self.watchesMax else {
+            return answer(.error("ERR at most \(Self.watchesMax) keys can be watched"))
+        }
+        if let large = keys.first(where: { $0.count > KeyRequest.keySizeMax }) {
+            return answer(.error("ERR key of \(large.count) bytes is too large"))
+        }
+        state.execution = TransactionExecution(watching: keys)
+        leaveCommand()
+        for key in keys { submitPart(KeyRequest(key: key, operation: .version)) }
+        goOn()
+    }
+
+    /// A version is a question to a quorum each time that it is looked at.
+    private static let watchesMax = 1024
+
+    // MARK: EXEC
+
+    private func execute(_ words: [[UInt8]]) {
+        guard let queued = state.queued else {
+            return answer(.error("ERR EXEC without MULTI"))
+        }
+        let watched = state.watches
+        state.forget(desk.node)
+        guard !queued.isBroken else {
+            return answer(
+                .error("EXECABORT Transaction discarded because of previous errors."))
+        }
+        let (commands, denials) = permitted(queued.commands)
+        let block = BlockPlan.Input(
+            commands: commands,
+            watches: watched.map { (TransactionKey($0.key, in: $1), $0.version) },
+            size: queued.size, database: session.options.database, consistency: consistency)
+        let script: TransactionScript
+        switch BlockPlan(block, session.planner) {
+        case .refused(let error): return answer(error)
+        case .whole(let whole): script = whole
+        case .inParts(let parts, let reason):
+            session.noteNotAtomic(reason)
+            script = parts
+        }
+        state.execution = TransactionExecution(commands, size: queued.memorySize, script)
+        state.execution?.denials = denials
+        state.execution?.words = words
+        session.trackReadsOfBlock()
+        leaveCommand()
+        if script.isOneSlot {
+            begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
+        } else if !script.guarded.isEmpty {
+            begin(script.guarded, watches: watched.map(\.watch), .guarded(script.guarded))
+        } else if script.listings == nil {
+            for (watch, database) in watched {
+                state.execution?.expect(.unchanged(watch.version))
+                submitPart(KeyRequest(key: watch.key, operation: .version, database: database))
+            }
+        }
+        goOn()
+    }
+
+    private func begin(_ part: AtomicBlock.Part) {
+        state.execution?.expect(part.isFirst ? .guarded(part.places) : .slot(part.places))
+        // An earlier command of the block has set it.
+        session.pending.command = nil
+        let wanted = strictest(part.settings)
+        guard part.scripts.isEmpty else {
+            return session.start(session.plan(withScripts: part, wanted), .none, bytes: 0)
+        }
+        var options = session.transactionOptions(for: Array(part.keys))
+        (options.mayWrite, options.consistency) = (part.mayWrite, wanted)
+        options.mayRunUnprotected = part.mayRunUnprotected
+        let body = CommandList(part.items, watches: part.watches)
+        session.start(MultiKeyPlan(transaction: body, options), .none, bytes: 0)
+    }
+
+    /// The highest of each quorum; nil if the connection's setting is the only one.
+    private func strictest(_ settings: [ConsistencyOverride]) -> ConsistencyOverride? {
+        guard var result = settings.last, settings != [consistency] else { return nil }
+        let n = desk.host.topology.n
+        let resolved = settings.map {
+            (wanted: $0.quorums, all: desk.rules.strictest($0, of: [[]]))
+        }
+        for name in Quorums.Name.allCases {
+            let counts = resolved.map { ($0.wanted[name], $0.all[name]?.count(of: n) ?? 0) }
+            result.quorums[name] = counts.max { $0.1 < $1.1 }?.0
+        }
+        return result
+    }
+
+    /// Checks permissions again, since they may have changed after a command was queued. As in
+    /// Redis, a command that is denied now gets an error and the others run.
+    private func permitted(
+        _ queued: [QueuedTransaction.Command]
+    ) -> ([QueuedTransaction.Command], denials: [(index: Int, reply: Reply)]) {
+        guard !session.user.isUnrestricted else { return (queued, []) }
+        var commands: [QueuedTransaction.Command] = []
+        var denials: [(index: Int, reply: Reply)] = []
+        for (index, command) in queued.enumerated() {
+            if let denial = session.user.denial(of: ArgumentList(command.words)) {
+                session.note(denial, isInTransaction: true)
+                denials.append((index, denial.replyInTransaction))
+            } else {
+                commands.append(command)
+            }
+        }
+        return (commands, denials)
+    }
+
+    /// Shows monitors the commands that an `EXEC` has run, followed by the `EXEC`.
+    private func publish(_ execution: TransactionExecution) {
+        if case .array = execution.result {
+            for command in execution.commands {
+                desk.publish(ArgumentList(command.words), of: session)
+            }
+        }
+        desk.publish(ArgumentList(execution.words), of: session)
+    }
+
+    /// Once all that was begun is answered: begins the next step, or answers the client.
+    func goOn() {
+        while session.pending.isEmpty, var running = state.execution {
+            if let reply = running.reply {
+                state.execution = nil
+                session.noteSlow(running)
+                if desk.isMonitored { publish(running) }
+                session.pending.command = running.command
+                if let versions = running.versions {
+                    state.watches += versions.map { ($0, session.options.database) }
+                }
+                if running.commands.count >= QueuedTransaction.largeMin {
+                    desk.node.discard(running)
+                }
+                // Not by `answer`, which takes an `ERR` for a refusal of this session's own.
+                return complete(deferReply(), reply)
+            }
+            let step = running.nextStep()
+            state.execution = running
+            switch step {
+            case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
+            case .transaction(let part): begin(part)
+            case .command(let index):
+                state.execution?.expect(.command(index))
+                let words = running.commands[index].words
+                session.perform(.interpret(arguments: words), ArgumentList(words))
+            case nil: break
+            }
+        }
+    }
+
+    /// The parts that follow are not counted, but the answer to all.
+    private func leaveCommand() {
+        state.execution?.command = session.pending.command
+        session.pending.command = nil
+    }
+
+    /// Hands commands on keys of one slot to their coordinator.
+    private func begin(
+        _ indices: [Int], watches: [SlotTransaction.Watch] = [],
+        _ expected: TransactionExecution.Expected
+    ) {
+        guard let commands = state.execution?.commands, let first = indices.first,
+            let key = CommandTable.keys(in: commands[first].words).first
+        else { return }
+        let transaction = SlotTransaction(
+            watches: watches,
+            commands: indices.map { index in
+                SlotTransaction.Command(
+                    words: commands[index].words, quorums: quorums(commands[index]))
+            })
+        state.execution?.expect(expected)
+        let narrowest = desk.rules.narrowest {
+            watches.map(\.key) + transaction.commands.flatMap { CommandTable.keys(in: $0.words) }
+        }
+        submitPart(KeyRequest(key: narrowest ?? key, operation: .transaction(transaction)))
+    }
+
+    private func submitPart(_ request: KeyRequest) {
+        let sequence = session.pending.append(
+            .waiting, bytes: request.operation.payloadSize, startedNs: desk.loop.now.monotonicNs)
+        session.submit(request, sequence)
+    }
+
+    /// The numbers that a queued command runs under: the greatest of its keys'.
+    private func quorums(_ command: QueuedTransaction.Command) -> Quorums {
+        let wanted = command.consistency.map { consistency.overridden(by: $0) } ?? consistency
+        // Without keyspaces they are the same for every key.
+        let keys = desk.hasKeyspaces ? CommandTable.keys(in: command.words) : [[]]
+        return desk.rules.strictest(wanted, of: keys)
+    }
+}

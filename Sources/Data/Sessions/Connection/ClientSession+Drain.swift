@@ -1,0 +1,136 @@
+internal import MartletCommands
+internal import MartletRESP
+
+/// Where a client's connection stands while the node drains.
+///
+/// Commands in flight finish, and so may a `MULTI` that is open. Later commands are refused. The
+/// connection ends once it is quiet, and by a half-close, so that no request is left unanswered in
+/// a socket buffer and no reset destroys replies that the client has not read yet.
+///
+/// Time is counted in ticks of the drain, not by the clock: input is read between two ticks, so a
+/// stalled process does not take a connection for quiet.
+struct SessionDrain {
+    /// Longer than a round trip, and than the pause between the requests of a busy client.
+    fileprivate static let quietTicksMax = 25
+    /// A client that goes on sending gets refusals for this long.
+    fileprivate static let refusingTicksMax = 100
+    /// After the half-close, for the client to read and close. An idle one may never do so.
+    fileprivate static let lingerTicksMax = 5
+
+    enum Phase {
+        case serving
+        /// Nothing more is executed: the rest of a refused `MULTI` must not run by itself.
+        case refusing
+        /// This connection has sent `SHUTDOWN`, whose only reply is the exit of the process.
+        case awaitingExit
+    }
+
+    var phase = Phase.serving
+    fileprivate var activeSeenNs: UInt64 = 0
+    fileprivate var quietTicks = 0
+    fileprivate var refusingTicks = 0
+    fileprivate var lingerTicks = 0
+}
+
+extension ClientSession {
+    enum DrainState { case busy, open, finished }
+
+    /// Cluster clients fetch the slot map after this code, and MartletClient of release fe9185f
+    /// retries elsewhere because of the words "can be reached".
+    fileprivate static let drainRefusal = Reply.error(
+        "CLUSTERDOWN", .notDone, "this node is shutting down: use another one that can be reached")
+
+    /// What sets up a connection, or tells a client where else to go.
+    private static let servedWhileDraining: [CommandID] = [
+        .auth, .hello, .select, .clientSetName, .clientSetInfo, .consistency, .ringWatch, .info,
+        .clusterSlots, .clusterShards, .clusterNodes, .shutdown,
+    ]
+
+    /// Whether a command that arrives during the drain is to be refused.
+    func drainRefuses(_ command: CommandID?) -> Bool {
+        guard command != .quit else { return false }
+        if drain.phase == .refusing { return true }
+        return transaction.queued == nil && !Self.servedWhileDraining.contains { $0 == command }
+    }
+
+    /// Leaves the current command without a reply, so that nothing more of this client runs.
+    public func awaitExit() {
+        _ = deferReply()
+        drain.phase = .awaitingExit
+    }
+
+    func refuseForDrain() {
+        announceDrain()
+        drain.phase = .refusing
+        transaction.forget(desk.node)
+        answer(Self.drainRefusal)
+    }
+
+    /// Pushes `["draining"]` to a client that has said `RINGWATCH`, behind the reply to the last
+    /// command that is executed. The client can send all later ones elsewhere at once.
+    private func announceDrain() {
+        // Other clients cannot take a push, or have had it.
+        guard options.ringWatch != nil, options.encoder.version == .three, drain.phase == .serving
+        else { return }
+        drain.phase = .refusing
+        let command = exchange(&pending.command, with: nil)
+        answer(.push([.bulk("draining")]))
+        pending.command = command
+    }
+
+    func drainTicked() -> DrainState {
+        guard !state.isClosed, drain.phase != .awaitingExit else { return .finished }
+        guard pending.isEmpty, !state.isAwaitingReplies, transaction.execution == nil else {
+            (drain.quietTicks, drain.refusingTicks) = (0, 0)
+            return .busy
+        }
+        if !state.isOpen {
+            if stream.queuedBytes == 0 { drain.lingerTicks += 1 }
+            return drain.lingerTicks > SessionDrain.lingerTicksMax ? .finished : .open
+        }
+        if transaction.queued == nil { announceDrain() }
+        drain.quietTicks = activity.lastReadNs == drain.activeSeenNs ? drain.quietTicks + 1 : 0
+        drain.activeSeenNs = activity.lastReadNs
+        drain.refusingTicks += 1
+        let isDue =
+            drain.quietTicks >= SessionDrain.quietTicksMax
+            || drain.refusingTicks >= SessionDrain.refusingTicksMax
+        // While reading is paused, commands are waiting for their refusal.
+        guard isDue, !stream.isReadingPaused else { return .open }
+        announceDrain()
+        transition(.closeRequested(.normal))
+        flush()
+        stream.closeWhenHeard(bytesMax: .max)
+        return .open
+    }
+}
+
+extension ClientDesk {
+    /// The connections of one loop that a drain waits for.
+    public struct DrainRemainder: Sendable {
+        /// With commands in flight.
+        public var busyCount = 0
+        /// Including the busy ones.
+        public var openCount = 0
+    }
+
+    public static let drainTickMs: UInt32 = 10
+
+    /// Commands that wait for the end of `CLIENT PAUSE` or for an element have done nothing, and
+    /// are refused too.
+    public func beginDrain() {
+        isDraining = true
+        pause.end()
+        for session in sessions.all { session.blocked?.stop(with: ClientSession.drainRefusal) }
+    }
+
+    public func drainTicked() -> DrainRemainder {
+        var remainder = DrainRemainder()
+        for session in sessions.all {
+            let state = session.drainTicked()
+            if state == .busy { remainder.busyCount += 1 }
+            if state != .finished { remainder.openCount += 1 }
+        }
+        return remainder
+    }
+}

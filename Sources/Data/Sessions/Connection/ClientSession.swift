@@ -1,0 +1,303 @@
+internal import MartletAccessControl
+public import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// A client's connection: parses commands from a stream, starts them, and writes their replies in
+/// the order of the commands.
+///
+/// `SessionState` says what the next command waits for, and `ReadSuspension` lists the bounds that
+/// stop a session from reading. This file starts commands; replies, back pressure, scheduling and
+/// closing each have an extension. Confined to its loop.
+public final class ClientSession {
+    /// The session's slot in its `SessionTable`.
+    public let index: Int
+    /// Strong, because every use of an unowned reference is counted. The cycle ends when the stream
+    /// closes.
+    let desk: ClientDesk
+    let host: any ClientHost
+    let dirty: DirtySessions
+    public let stream: any ClientStream
+    public let info: ClientInfo
+
+    private(set) var state = SessionState.ready
+    var mode = SessionMode.normal
+
+    var input = SessionInput()
+    var pending: PendingReplies
+    var output: SessionOutput
+    var options: SessionOptions
+    var access: SessionAccess
+    var transaction = SessionTransaction()
+    var schedule = SessionSchedule()
+    var activity: SessionActivity
+    var drain = SessionDrain()
+    var subscriptions = SessionSubscriptions()
+    /// Nil unless `CLIENT TRACKING` is on.
+    var tracking: SessionTracking?
+    /// The last of the pending commands, if that may wait for an element.
+    var blocked: BlockedCommand?
+    /// Set while the session's one plan is a transaction with scripts.
+    var script: ScriptTransaction?
+    /// Plans that are being finished although the client has gone.
+    var orphanedPlans: [PendingReplies.PlanProgress] = []
+
+    init(
+        index: Int, firstSequence: UInt32, _ stream: any ClientStream,
+        desk: ClientDesk, dirty: DirtySessions
+    ) {
+        self.index = index
+        self.desk = desk
+        host = desk.host
+        self.dirty = dirty
+        self.stream = stream
+        info = ClientInfo(id: desk.totals.nextID(), now: desk.loop.now)
+        info.address = stream.peerAddress
+        info.localAddress = stream.localAddress
+        pending = PendingReplies(firstSequence: firstSequence)
+        output = SessionOutput(limit: desk.configuration.clientOutputBytesMax)
+        options = SessionOptions(desk)
+        access = SessionAccess(defaultUser: desk.users.defaultUser)
+        activity = SessionActivity(nowNs: desk.loop.now.monotonicNs)
+        limitsChanged(desk.configuration)
+        updateScreening()
+    }
+
+    /// The only place where `state` changes.
+    ///
+    /// Invariant: a session waits in `ClientPause` only while it is paused.
+    @inline(never)
+    func transition(_ event: SessionState.Event) {
+        guard let next = state.next(after: event) else {
+            // Without the payloads, which may hold a password.
+            let (from, by) = ("\(state)".prefix { $0 != "(" }, "\(event)".prefix { $0 != "(" })
+            return invariant(false, "a session in state \(from) got the event \(by)")
+        }
+        if state.isPaused { desk.pause.remove(self) }
+        state = next
+        if state.isPaused { desk.pause.add(self) }
+    }
+
+    /// Applies changed settings from the next command on.
+    func limitsChanged(_ configuration: SessionSettings) {
+        input.setLimits(configuration, isAuthenticated: access.isAuthenticated)
+    }
+
+    func record(_ event: SessionEvent) { host.record(event, of: self) }
+
+    /// The quorums and the timeout that the client has asked for with `CONSISTENCY`.
+    public var consistency: ConsistencyOverride {
+        get { options.quorums.wanted }
+        set { options.quorums.wanted = newValue }
+    }
+
+    // MARK: Input
+
+    public func streamReceived(_ bytes: Span<UInt8>) {
+        // A closing client may go on sending.
+        guard state.isOpen else { return }
+        activity.lastReadNs = desk.loop.now.monotonicNs
+        desk.statistics.inputBytes &+= UInt64(bytes.count)
+        if info.commands == 0, input.parser.bufferedSize == 0, PeerFrameReader.isGreeting(bytes) {
+            return refuseNode()
+        }
+        input.parser.append(bytes)
+        input.wasReadFull = stream.isFullRead(of: bytes.count)
+        process()
+        noteRead(bytes: bytes.count)
+        // Small commands that arrived whole are counted when they are answered.
+        if input.parser.bufferedSize > 0 || pending.bytes >= Self.memoryGranularity {
+            updateMemoryUsage()
+        }
+    }
+
+    /// Starts commands until the input ends, reading is suspended or the session closes.
+    func process() {
+        // A command that is answered at once may flush. The outer call continues with the next.
+        guard !schedule.isProcessing else { return }
+        schedule.isProcessing = true
+        var started = 0
+        defer {
+            schedule.isProcessing = false
+            if started > 0 { desk.turns.note(started, passNs: desk.loop.now.monotonicNs) }
+        }
+        while state.isOpen {
+            if let reason = readSuspension { return suspendReading(for: reason) }
+            if pending.hasBarrier {
+                passBarrier()
+                continue
+            }
+            if state.isReady {
+                switch input.parser.next() {
+                case .needMore: return
+                case .command: if deferLargeCommand() { continue }
+                case .failed(let text): return refuseInput(text)
+                case .crossProtocolAttack: return refuseHTTP()
+                }
+            } else if case .awaitingReplies(let id, let arguments) = state {
+                transition(.resumed)
+                // The user's rules may have changed while it waited.
+                if let refusal = refusalByRules(of: ArgumentList(arguments)) {
+                    reject(id, refusal)
+                } else {
+                    runAlone(id, arguments)
+                }
+                continue
+            } else {
+                invariant(state.isDeferred, "a paused session was not suspended")
+                transition(.resumed)
+            }
+            schedule.longCommandStartNs = 0
+            begin()
+            started += 1
+            let startedMax = desk.turns.commandsAtOnce(left: input.unparsedBytes)
+            if started >= startedMax || schedule.longCommandStartNs != 0 {
+                endTurn(after: started)
+                started = 0
+            }
+        }
+    }
+
+    private func refuseInput(_ error: String) {
+        record(.protocolError)
+        answer(.error(error))
+        closeWhenAnswered(.protocolError)
+    }
+
+    private func refuseHTTP() {
+        record(.spokeHTTP)
+        close()
+    }
+
+    /// Another node's `join` setting names the client port.
+    private func refuseNode() {
+        record(.spokePeerProtocol)
+        answer(.error("ERR clients connect here, and nodes to 'peer-listen'"))
+        closeWhenAnswered()
+    }
+
+    // MARK: Commands
+
+    /// Starts the command that is in the parser.
+    private func begin() {
+        info.commands &+= 1
+        let (command, invocation) = input.parser.interpret()
+        info.lastCommand = command
+        pending.command = command
+        if options.replyMode == .skipNext { beginSkipped() }
+        if access.isScreened, !screen(invocation) || !trackCommand() { return }
+        if !desk.hasCollections, let command,
+            let refusal = refusalByFeatureLevel(of: command, invocation)
+        {
+            return reject(command, refusal)
+        }
+        if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
+        if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
+            return
+        }
+        let writes = transaction.queued?.hasWrites ?? false
+        if desk.pause.isOn, let command,
+            desk.pause.holds(command, hasWrites: writes || runsWritingScript(invocation))
+        {
+            return waitForPause(command, invocation)
+        }
+        perform(invocation)
+    }
+
+    private func waitForPause(_ id: CommandID, _ invocation: Invocation) {
+        let arguments = (0..<input.parser.argumentCount).map { input.parser.argument($0) }
+        let command = SessionState.PausedCommand(
+            invocation: invocation, id: id, arguments: ArgumentList(arguments))
+        transition(.commandPaused(command))
+    }
+
+    func endPause() {
+        // The command of a session that resumed earlier may have had this one evicted.
+        guard case .paused(let command) = state else { return }
+        transition(.resumed)
+        markDirty()
+        // The user's rules may have changed during the pause.
+        if let refusal = refusalByRules(of: command.arguments) {
+            return reject(command.id, refusal)
+        }
+        pending.command = command.id
+        guard !desk.isDraining else { return refuseForDrain() }
+        // Its keys may have been invalidated during the pause.
+        trackReads(of: command.arguments)
+        perform(command.invocation, command.arguments)
+    }
+
+    /// Starts a command that has left the parser.
+    func perform(_ invocation: Invocation, _ arguments: ArgumentList) {
+        guard case .plan(let plan) = invocation else { return perform(invocation) }
+        let size = (0..<arguments.argumentCount).reduce(0) { $0 + arguments.argumentSize($1) }
+        start(command: plan, arguments, size: size)
+    }
+
+    private func perform(_ invocation: Invocation) {
+        switch invocation {
+        case .key(let request):
+            let isFrequency = pending.command == .objectFrequency && desk.hasCollections
+            let sequence = pending.append(
+                .waiting, .request(request), bytes: input.parser.commandSize,
+                startedNs: desk.loop.now.monotonicNs)
+            if isFrequency { return submitFrequency(of: request, sequence) }
+            submit(request, sequence)
+        case .plan(let plan): start(command: plan, input.parser, size: input.parser.commandSize)
+        case .session(let id, let arguments):
+            schedule.longCommandStartNs = desk.loop.readMonotonicNs()
+            begin(id, arguments)
+        case .failure(let reply):
+            if case .error(let text) = reply, CommandFailure.saysNoCommand(text) {
+                if let command = pending.command { desk.noteRejected(command) }
+                pending.command = nil
+            }
+            answer(reply)
+        }
+    }
+
+    /// Sends one request to the shard of its key.
+    func submit(_ request: KeyRequest, _ sequence: UInt32) {
+        let key = ObjectKey(request.key, in: request.database ?? options.database)
+        let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
+        host.submit(
+            Request(
+                origin: .client(number.rawValue), key: key, operation: request.operation,
+                consistency: options.quorums.resolve(request, desk)))
+    }
+
+    /// Takes a plan one step further.
+    func advance(
+        _ progress: PendingReplies.PlanProgress, _ command: UInt32, _ replies: [Reply]
+    ) {
+        switch progress.plan.advance(replies: replies) {
+        case .finished(let reply):
+            noteFinished(progress.plan)
+            if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
+            guard let script else { return complete(command, reply) }
+            script.finish(reply) { [self] in
+                // The client may have gone while the script's messages were published.
+                orphanedPlans.removeAll { $0 === progress }
+                complete(command, reply)
+            }
+        case .later: rest(progress, command)
+        case .requests(let requests):
+            // A transaction may have any number of stages, and keeps none of their replies.
+            if progress.plan.isTransaction { pending.forgetReplies(of: progress) }
+            let first = pending.takeSequences(requests.count)
+            progress.beginStage(requests, firstSequence: first)
+            beginPart(of: progress)
+        }
+        if script != nil, !state.isGone { updateMemoryUsage() }
+    }
+
+    /// Resumes a plan later.
+    func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
+        guard let script else { return desk.longCommands.rest(self, progress, command) }
+        script.rest(progress, command)
+    }
+}

@@ -1,0 +1,65 @@
+public import MartletCommands
+public import MartletEngine
+public import MartletEssentials
+public import MartletJobs
+public import MartletMembership
+public import MartletPeerProtocol
+public import MartletRESP
+
+/// The effects of a loop's sessions, and what they read of its shard. The server and the simulator
+/// each implement it. Confined to its loop.
+public protocol ClientHost: AnyObject {
+    var number: NodeNumber { get }
+    var topology: Topology { get }
+    /// Whether the other members have confirmed that the topology is current.
+    var isEpochConfirmed: Bool { get }
+    /// The loop's monotonic clock, and the cluster clock.
+    var now: Now { get }
+    /// Why this node's clock is not trusted; nil if it is.
+    var clockDefect: String? { get }
+    func canReach(_ node: NodeNumber) -> Bool
+    /// False while writes pile up for a slow disk. The host then calls `ClientDesk.resumeHeld`.
+    func letsClientGoOn() -> Bool
+
+    // MARK: The data plane
+
+    /// Sends a request to the shard of its key. The reply goes to `ClientDesk.complete`.
+    func submit(_ request: consuming Request)
+    /// The same for a blocked client. Notices go to `ClientDesk.notify`.
+    func submit(_ request: WaitRequest)
+    /// Gives an event to this loop's shard.
+    func apply(_ event: consuming ShardEvent)
+    /// Reads a page of this node's own records, on a worker.
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
+    /// Counts the keys of the partitions that this node leads.
+    func countHeld(_ done: @escaping (KeyCount) -> Void)
+
+    // MARK: The cluster
+
+    /// Returns false if the message cannot be queued. Responses go to `ClientDesk.calls`.
+    func send(_ message: PeerMessage, to node: NodeNumber) -> Bool
+    /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome,
+    /// or the reason for the failure; it runs on any loop.
+    func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void)
+    /// `done` gets the hot keys of the members that respond, and their number.
+    func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void)
+
+    // MARK: The process
+
+    /// Runs a permitted command that sessions have no handler for, such as `CONFIG SET`.
+    func run(_ command: CommandID, _ arguments: [[UInt8]], for session: ClientSession)
+    func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void)
+    func record(_ event: SessionEvent, of session: ClientSession)
+    /// Records a command's latency, by which background work is paced.
+    func noteForeground(ns: UInt64)
+}
+
+/// What a client asks about the whole node, with the command's words.
+public enum NodeReport {
+    case info([[UInt8]])
+    /// Of the commands that are named, or of all; a container stands for its subcommands.
+    case latencies([[UInt8]])
+    case memory
+    /// Has INFO count anew.
+    case reset
+}

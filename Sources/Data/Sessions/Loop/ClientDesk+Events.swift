@@ -1,0 +1,78 @@
+public import MartletCommands
+public import MartletEngine
+public import MartletEssentials
+public import MartletRESP
+public import MartletRecords
+
+/// What a host tells the sessions of its loop.
+extension ClientDesk {
+    /// Begins to recover the previous process's transactions, which may hold clients back.
+    public func open() { _ = transactions }
+
+    public func accept(_ stream: any ClientStream) -> ClientSession {
+        sessions.add(stream, desk: self)
+    }
+
+    public var allSessions: [ClientSession] { sessions.all }
+
+    /// Whether a transaction of this loop has yet to be finished, recovered or forgotten.
+    public var hasTransactions: Bool {
+        !transactions.janitor.isIdle || sessions.lingering.contains { !$0.orphanedPlans.isEmpty }
+    }
+
+    public func closeAll() { sessions.closeAll() }
+
+    /// Runs a command on a key for the node itself.
+    public func run(
+        _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
+        done: @escaping (Reply) -> Void
+    ) {
+        ownRequests.start(operation, on: key, consistency, self, done: done)
+    }
+
+    // MARK: Effects of the data plane
+
+    /// Delivers a reply to whoever has made the request.
+    public func complete(_ number: UInt64, _ reply: Reply) {
+        let request = RequestNumber(rawValue: number)
+        guard request.session != RequestNumber.ownSession else {
+            return ownRequests.complete(request, reply)
+        }
+        sessions.session(of: request)?.complete(request.sequence, reply)
+    }
+
+    public func notify(_ notice: WaitNotice) {
+        sessions.session(of: RequestNumber(rawValue: notice.waiter))?.blocked?.receive(notice)
+    }
+
+    /// The request's session starts no more commands until it has its replies.
+    public func holdBack(_ number: UInt64) { sessions.holdBack(number) }
+
+    /// The disk has caught up: see `ClientHost.letsClientGoOn`.
+    public func resumeHeld() { sessions.resumeHeld() }
+
+    /// The shard holds locks of a transaction whose driver may have failed.
+    public func recover(_ id: TransactionID) { transactions.janitor.recoverForLocks(id) }
+
+    /// A request was sent to another shard, where `count` are queued.
+    public func noteBacklog(_ count: Int, at shard: Int) { turns.note(waiting: count, at: shard) }
+
+    // MARK: Time
+
+    /// Call at each tick of the data plane.
+    public func ticked() {
+        calls.ticked(nowNs: loop.now.monotonicNs)
+        transactions.ticked()
+    }
+
+    /// Writes the replies of a pass and resumes waiting commands. Returns whether another pass is
+    /// needed.
+    ///
+    /// - Parameter backlog: how many requests are queued for a shard.
+    public func endPass(backlog: (_ shard: Int) -> Int) -> Bool {
+        turns.endPass(backlog)
+        let mayContinue = turns.shardBehind == nil
+        sessions.flush(mayContinue ? turns : nil)
+        return mayContinue && (longCommands.goOn() || sessions.hasMore)
+    }
+}

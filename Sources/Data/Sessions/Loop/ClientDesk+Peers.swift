@@ -1,0 +1,72 @@
+public import MartletEssentials
+internal import MartletMembership
+public import MartletRESP
+
+/// The responses of the other members to one request.
+public struct MemberReplies {
+    public internal(set) var replies: [Reply] = []
+    /// Whether every reachable member has responded.
+    var isComplete = true
+    /// Whether the request was not even sent to one of them, because too much waits already.
+    var isOverloaded = false
+}
+
+/// Requests between nodes that are not about one key.
+extension ClientDesk {
+    /// Serves another node's request.
+    public func serve(_ words: [[UInt8]], from node: NodeNumber, done: @escaping (Reply) -> Void) {
+        if let request = ChannelRequest(words: words) {
+            done(serve(request))
+        } else if let request = ScriptRequest(words: words) {
+            scripts.exchange.serve(request, done: done)
+        } else if let request = FeedRequest(words: words) {
+            feed.serve(request, from: node, done)
+        } else {
+            keyReader.answer(words, done)
+        }
+    }
+
+    /// `done` gets nil if there is no response in time.
+    public func ask(
+        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
+    ) {
+        if !call(node, words, timeoutMs: timeoutMs, done: done) { done(nil) }
+    }
+
+    /// Returns false, without calling `done`, if the request cannot be sent.
+    func call(
+        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
+    ) -> Bool {
+        calls.start(
+            words, on: node, deadlineNs: loop.now.monotonicNs + timeoutMs * 1_000_000,
+            send: { host.send($0, to: node) }, done: done)
+    }
+
+    /// Sends a request to every other reachable member, and waits for `request-timeout-ms`.
+    public func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {
+        let timeoutMs = UInt64(configuration.requestTimeoutMs)
+        var (result, missing) = (MemberReplies(), 0)
+        for node in host.topology.members.lazy.map(\.number)
+        where node != host.number && host.canReach(node) {
+            let isSent = call(node, words, timeoutMs: timeoutMs) { reply in
+                if let reply { result.replies.append(reply) } else { result.isComplete = false }
+                missing -= 1
+                if missing == 0 { done(result) }
+            }
+            if isSent {
+                missing += 1
+            } else {
+                (result.isComplete, result.isOverloaded) = (false, true)
+            }
+        }
+        if missing == 0 { done(result) }
+    }
+
+    public func linkOpened() { announcer.renew() }
+
+    public func linkClosed(to node: NodeNumber) {
+        calls.fail(node)
+        // The node may have had invalidations left to send.
+        if index == 0 { invalidateEverything() }
+    }
+}

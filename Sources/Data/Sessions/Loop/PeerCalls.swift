@@ -1,0 +1,62 @@
+public import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+
+/// Commands that this shard's clients had another member carry out, and that are not answered yet.
+///
+/// For what a node must be asked and not a key's replicas, such as SCAN and PUBLISH. Confined to
+/// its shard.
+public final class PeerCalls {
+    private struct Call {
+        let node: NodeNumber
+        let deadlineNs: UInt64
+        let done: (Reply?) -> Void
+    }
+
+    /// Calls in flight at once. Each stands for a command of a client of ours.
+    private static let callsMax = 1 << 17
+
+    private var calls: [UInt64: Call] = [:]
+    private var lastID: UInt64 = 0
+    /// No call times out earlier.
+    private var firstDeadlineNs = UInt64.max
+
+    /// Has `node` carry out a command. `done` gets the reply, or nil when there will be none.
+    ///
+    /// - Parameter send: sends the message; false where it cannot.
+    /// - Returns: false if nothing was sent; then `done` is not called.
+    func start(
+        _ arguments: [[UInt8]], on node: NodeNumber, deadlineNs: UInt64,
+        send: (PeerMessage) -> Bool, done: @escaping (Reply?) -> Void
+    ) -> Bool {
+        lastID += 1
+        guard calls.count < Self.callsMax, send(.execute(id: lastID, arguments: arguments)) else {
+            return false
+        }
+        calls[lastID] = Call(node: node, deadlineNs: deadlineNs, done: done)
+        firstDeadlineNs = min(firstDeadlineNs, deadlineNs)
+        return true
+    }
+
+    public func answered(_ id: UInt64, _ bytes: [UInt8], by node: NodeNumber) {
+        guard calls[id]?.node == node else { return }
+        var parser = ReplyParser()
+        parser.append(bytes)
+        if case .reply(let reply) = parser.next() { end(id, reply) } else { end(id, nil) }
+    }
+
+    /// The connection to `node` broke.
+    func fail(_ node: NodeNumber) { failAll { $0.node == node } }
+
+    func ticked(nowNs: UInt64) {
+        guard firstDeadlineNs <= nowNs else { return }
+        failAll { $0.deadlineNs <= nowNs }
+        firstDeadlineNs = calls.values.lazy.map(\.deadlineNs).min() ?? .max
+    }
+
+    private func failAll(where isFailed: (Call) -> Bool) {
+        for id in calls.filter({ isFailed($0.value) }).keys.sorted() { end(id, nil) }
+    }
+
+    private func end(_ id: UInt64, _ reply: Reply?) { calls.removeValue(forKey: id)?.done(reply) }
+}

@@ -1,0 +1,188 @@
+internal import MartletCommands
+internal import MartletInjection
+internal import MartletPlacement
+internal import MartletRESP
+
+/// The commands of a `MULTI` block as a transaction, and the steps around it.
+///
+/// All commands on keys form one transaction. A command without keys runs after it, or before it if
+/// it comes first or the transaction needs its effect. Only where neither order gives the right
+/// result, as for `FLUSHDB` between two writes, is the block split.
+struct AtomicBlock {
+    /// The commands of one transaction.
+    struct Part {
+        var places: [Int] = []
+        var items: [CommandList.Item] = []
+        /// Each takes the place of the item at its index when the transaction starts.
+        var scripts: [(index: Int, call: ScriptCall)] = []
+        var keys: Set<TransactionKey> = []
+        var mayWrite = false
+        var watches: [(key: TransactionKey, version: Int64)] = []
+        /// The `CONSISTENCY` settings of its commands. It runs at the highest of them.
+        var settings: [ConsistencyOverride] = []
+        /// Whether no earlier step has an effect, so that its failure is the reply to `EXEC`.
+        var isFirst = true
+        var mayRunUnprotected = false
+    }
+
+    /// The commands that wait for the end of the current part.
+    private struct Deferred {
+        var places: [Int] = []
+        var flushed: Set<Database> = []
+        /// Those that change scripts or functions.
+        var code: [Int] = []
+        /// The keys of `DGET`, `DPUT` and the like, which cannot run in a transaction.
+        var causalKeys: Set<TransactionKey> = []
+    }
+
+    private(set) var steps: [TransactionScript.Step] = []
+    private(set) var listings: DeferredListings
+    /// Whether some commands on keys run outside the first transaction.
+    private(set) var isSplit = false
+    /// Whether one of those may write.
+    private(set) var writesOutside = false
+
+    private let commands: [QueuedTransaction.Command]
+    private let mayRunUnprotected: Bool
+    private var part = Part()
+    private var deferred = Deferred()
+    private var setting: ConsistencyOverride
+    private var keys: Set<TransactionKey>
+    private var hasTransaction = false
+
+    /// Nil if there are too many keys, or a key of a command such as `DPUT` is also watched or used
+    /// by another kind of command.
+    init?(_ block: BlockPlan.Input, keysMax: Int, mayRunUnprotected: Bool) {
+        (commands, setting) = (block.commands, block.consistency)
+        self.mayRunUnprotected = mayRunUnprotected
+        listings = DeferredListings(commandCount: commands.count)
+        keys = Set(block.watches.map(\.key))
+        (part.watches, part.keys) = (block.watches, keys)
+        for (place, database) in block.databases.enumerated() {
+            guard add(place, in: database), keys.count <= keysMax else { return nil }
+        }
+        guard !keys.isEmpty || deferred.causalKeys.isEmpty else { return nil }
+        endPart()
+    }
+
+    private mutating func add(_ place: Int, in database: Database) -> Bool {
+        let command = commands[place]
+        let invocation = Invocation.interpret(arguments: command.words)
+        var (item, script) = (CommandList.Item.failure(.null), ScriptCall?.none)
+        let (named, mayWrite) = (command.keys(in: database), command.id?.isReadOnly == false)
+        switch invocation {
+        case .session(let id, let words) where id.runsScript:
+            do throws(ScriptFailure) {
+                script = try ScriptCall(id, words, in: database)
+            } catch {
+                item = .failure(error.reply)
+            }
+        case .session(let id, _):
+            addKeyless(id, place, in: database)
+            if injected(.splitsBlocks) {
+                endPart()
+                hasTransaction = false
+            }
+            return true
+        case .failure(let reply): item = .failure(reply)
+        case .key, .plan:
+            let name = command.id?.description ?? ""
+            guard let run = CommandRun(invocation, named: name, in: database) else {
+                deferred.places.append(place)
+                deferred.causalKeys.formUnion(named)
+                (isSplit, writesOutside) = (true, writesOutside || mayWrite)
+                return keys.isDisjoint(with: named)
+            }
+            item = .command(run)
+        }
+        guard deferred.causalKeys.isDisjoint(with: named) else { return false }
+        if part.places.isEmpty { runLeadingCommands() }
+        let isFlushed =
+            script == nil
+            ? named.contains { deferred.flushed.contains($0.database) } : !deferred.flushed.isEmpty
+        if isFlushed { endPart() }
+        if let script, script.source != .body { provideCode() }
+        if hasTransaction { (isSplit, writesOutside) = (true, writesOutside || mayWrite) }
+        if mayWrite { listings.probe(named, before: place, in: &part) }
+        if let script { part.scripts.append((part.items.count, script)) }
+        if part.settings.last != setting { part.settings.append(setting) }
+        part.places.append(place)
+        part.items.append(item)
+        part.keys.formUnion(named)
+        part.mayWrite = part.mayWrite || mayWrite
+        keys.formUnion(named)
+        return true
+    }
+
+    private mutating func addKeyless(_ id: CommandID, _ place: Int, in database: Database) {
+        let words = commands[place].words
+        // It has no effect, so it can run before the watched keys are checked.
+        if id.observesKeyspace, part.places.isEmpty, deferred.places.isEmpty {
+            return steps.append(.command(place))
+        }
+        deferred.places.append(place)
+        listings.add(words, at: place, in: database)
+        if id.changesCode { deferred.code.append(place) }
+        if CommandTable.spec(id).writesEveryKey {
+            deferred.flushed.formUnion(id == .flushDB ? [database] : Database.allCases)
+        }
+        if id == .consistency {
+            // The command reports its own error when it runs.
+            setting = (try? ConsistencyOverride(arguments: words, before: setting)) ?? setting
+        }
+    }
+
+    /// Runs the commands before a part's first key in their place, unless a watched key may still
+    /// discard them. Messages wait for the commit, which they may announce.
+    private mutating func runLeadingCommands() {
+        let (all, commands) = (deferred.places, commands)
+        let mayWait = { (place: Int) in
+            commands[place].id.map { $0.publishes || Self.unrelated.contains($0) } ?? true
+        }
+        guard part.watches.isEmpty, !all.allSatisfy(mayWait) else { return }
+        steps += all.filter { commands[$0].id?.publishes != true }.map { .command($0) }
+        deferred = Deferred(places: all.filter { commands[$0].id?.publishes == true })
+        listings.endPart(&part)
+        part.isFirst = false
+    }
+
+    /// No command on keys can tell whether these have run.
+    private static let unrelated: [CommandID] = [.ping, .echo, .time, .unwatch, .select]
+
+    /// Has the block's earlier changes of scripts and functions made before the next call.
+    private mutating func provideCode() {
+        guard !deferred.code.isEmpty else { return }
+        // A script that is loaded for a discarded block does no harm.
+        let onlyLoads = deferred.code.allSatisfy { commands[$0].id == .scriptLoad }
+        guard onlyLoads || part.watches.isEmpty && part.scripts.isEmpty else { return endPart() }
+        steps += deferred.code.map { .command($0) }
+        deferred.places.removeAll(where: Set(deferred.code).contains)
+        deferred.code = []
+        part.isFirst = part.isFirst && onlyLoads
+    }
+
+    private mutating func endPart() {
+        listings.endPart(&part)
+        part.mayRunUnprotected = mayRunUnprotected
+        if !part.places.isEmpty || !part.watches.isEmpty {
+            steps.append(.transaction(part))
+            hasTransaction = true
+        }
+        steps += deferred.places.map { .command($0) }
+        (part, deferred) = (Part(isFirst: false), Deferred())
+    }
+}
+
+extension CommandID {
+    private static let keyspaceObservers: [CommandID] = [
+        .dbSize, .keys, .scan, .randomKey, .dynamoGlobal, .info, .clusterCountKeysInSlot,
+        .clusterGetKeysInSlot,
+    ]
+    private static let codeChanges: [CommandID] = [
+        .scriptLoad, .scriptFlush, .functionLoad, .functionDelete, .functionFlush, .functionRestore,
+    ]
+
+    var isReadOnly: Bool { CommandTable.spec(self).flags.contains(.readonly) }
+    var observesKeyspace: Bool { Self.keyspaceObservers.contains(self) }
+    fileprivate var changesCode: Bool { Self.codeChanges.contains(self) }
+}

@@ -1,0 +1,135 @@
+internal import MartletCommands
+internal import MartletInjection
+internal import MartletPlacement
+internal import MartletRESP
+
+/// Decides how a multi-key command is isolated from other clients.
+///
+/// The default is a transaction. Each cheaper plan states why it gives the same guarantee.
+struct RequestPlanner {
+    /// How a command runs.
+    enum Plan: Sendable, Equatable {
+        /// Its own requests give all that the mode of its keys promises.
+        case direct
+        case transaction(Scope)
+        /// It is too large to be atomic. The caller counts that.
+        case keyByKey
+        case refused(Reply)
+    }
+
+    /// What the transaction of one command locks and may do.
+    struct Scope: Sendable, Equatable {
+        let name: String
+        let keys: [TransactionKey]
+        let mayWrite: Bool
+        let isLinearizable: Bool
+        /// See `Transaction.Options.lockedKeysMax`.
+        let lockedKeysMax: Int?
+    }
+
+    /// The size up to which a command or a `MULTI` block is a transaction.
+    struct Bounds: Sendable {
+        /// Beyond these, bulk loads and reads of ordered keys run key by key.
+        static let usual = Bounds(
+            keys: 1024, commands: 8192, bytes: TransactionStep.recordsSizeMax)
+        /// For linearizable keys, and for writes that depend on a read or on `WATCH`.
+        static let extended = Bounds(
+            keys: Transaction.keysMax, commands: 32_768, bytes: 64 << 20)
+
+        let keys: Int
+        /// A block's commands are parsed in one pass of the loop.
+        let commands: Int
+        let bytes: Int
+    }
+
+    /// What they write to one key does not depend on another.
+    private static let blindWrites = ["mset", "del", "unlink"].map(CommandID.init(named:))
+    /// They make one request for each key.
+    private static let singleStepWrites =
+        blindWrites + ["lmpop", "zmpop", "xreadgroup"].map(CommandID.init(named:))
+
+    private let hasLinearizableKeys: Bool
+    private let mode: (TransactionKey) -> ConsistencyMode
+
+    init(hasLinearizableKeys: Bool, mode: @escaping (TransactionKey) -> ConsistencyMode) {
+        self.hasLinearizableKeys = hasLinearizableKeys
+        self.mode = mode
+    }
+
+    /// The strongest mode among the keys. Beyond the largest transaction, keys are examined only if
+    /// they can be linearizable.
+    func strongestMode(of keys: some Sequence<TransactionKey>) -> ConsistencyMode {
+        var strongest = ConsistencyMode.available
+        for key in keys.prefix(hasLinearizableKeys ? .max : Bounds.extended.keys) {
+            switch mode(key) {
+            case .linearizable: return .linearizable
+            case .ordered where !hasLinearizableKeys: return .ordered
+            case .ordered: strongest = .ordered
+            case .available: break
+            }
+        }
+        return strongest
+    }
+
+    /// Whether a multi-key command can lose another client's write unless it is isolated.
+    static func writesWhatItReads(_ id: CommandID) -> Bool {
+        CommandTable.spec(id).flags.contains(.write) && !blindWrites.contains(id)
+    }
+
+    /// Plans a command, or one attempt of a blocking command.
+    ///
+    /// - Parameter arguments: what `command` was parsed from, including any `DCALL`.
+    /// - Parameter size: their bytes.
+    func plan(
+        _ command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int,
+        in database: Database
+    ) -> Plan {
+        // A key's queue isolates one operation. An attempt of a blocking command is one operation
+        // on each key, in the turn that the key's home has given it, unless it moves an element.
+        if command.isSingleOperation || command.wait != nil && command.keysOfAttempt.isEmpty {
+            return .direct
+        }
+        guard let use = CommandUse.all(in: arguments).last else {
+            fatalError("a plan was parsed from an unknown command")
+        }
+        let named = use.spec.keys.map { $0.indices(in: arguments, at: use.start) }.joined().lazy
+            .map { TransactionKey(arguments.argument($0), in: database) }
+        var keys = Array(named.prefix(Bounds.extended.keys + 1))
+        if let other = command.namedDatabase, let last = keys.last {
+            keys = [keys[0], TransactionKey(last.bytes, in: other)]
+        }
+        let mayWrite = use.spec.flags.contains(.write) && !use.sortsWithoutStoring(keys.count)
+        let hasPatterns = use.keyPatternIndex(in: arguments) != nil
+        if injected(.skipsRepeatedKeys), Set(keys).count == 1 { return .direct }
+        if injected(.skipsTransactionOnce), use.start > 0 { return .direct }
+        // The reply, and the write if there is one, come from one operation.
+        if keys.count == 1, !hasPatterns, !mayWrite || Self.singleStepWrites.contains(use.spec.id) {
+            return .direct
+        }
+        let mode =
+            keys.count > Bounds.extended.keys ? strongestMode(of: named) : strongestMode(of: keys)
+        guard mode != .available else { return .direct }
+        let replacesSource =
+            mayWrite && use.spec.keys.count > 1 && named.dropFirst().contains(keys[0])
+        let mustBeAtomic = mode == .linearizable || replacesSource
+        let bounds: Bounds =
+            mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? .extended : .usual
+        guard keys.count <= bounds.keys, size <= bounds.bytes else {
+            guard mustBeAtomic else { return .keyByKey }
+            let subject = replacesSource ? "that overwrites its source" : "on linearizable keys"
+            let limit = "at most \(bounds.keys) keys and \(bounds.bytes) bytes"
+            return .refused(.error("ERR a command \(subject) must be atomic, and takes \(limit)"))
+        }
+        return .transaction(
+            Scope(
+                name: use.spec.name, keys: keys, mayWrite: mayWrite,
+                isLinearizable: mode == .linearizable,
+                lockedKeysMax: hasPatterns && !mustBeAtomic ? Bounds.usual.keys : nil))
+    }
+}
+
+extension CommandUse {
+    fileprivate func sortsWithoutStoring(_ keyCount: Int) -> Bool {
+        spec.id == .sort && keyCount == 1
+    }
+}

@@ -1,0 +1,84 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletRESP
+
+/// A loop's subscribers.
+extension ClientDesk {
+    /// Carries out a request of this node's client or of a peer.
+    func serve(_ request: ChannelRequest) -> Reply {
+        let hub = shared.channels
+        switch request {
+        case .publish(let message):
+            let (receivers, loops) = hub.publish(message)
+            for loop in loops where loop != index { node.onDesk(loop) { $0.deliverMessages() } }
+            if receivers > 0 { deliverMessages() }
+            return .integer(Int64(receivers))
+        case .names(let kind, let pattern):
+            let glob = pattern.map { Glob($0) }
+            return .array(
+                hub.names(of: kind).filter { glob?.matches($0) ?? true }.map { .bulk($0) })
+        case .counts(let kind, let names):
+            return .array(
+                names.map {
+                    .integer(Int64(hub.subscriberCount(of: Subscription(kind: kind, name: $0))))
+                })
+        }
+    }
+
+    /// Writes what has been published for this loop. Call it before a client's subscriptions
+    /// change, so that it gets exactly the messages for which it was counted.
+    func deliverMessages() {
+        guard let inbox = shared.channels.take(index) else { return }
+        for (subscription, message) in inbox.deliveries {
+            let push = subscription.push(of: message)
+            for session in (subscribers[subscription] ?? [:]).values where session.state.isOpen {
+                session.push(push)
+            }
+        }
+        guard inbox.hasOverflowed else { return }
+        for session in sessions.all where !session.subscriptions.isEmpty && session.state.isOpen {
+            session.record(.closedSlowSubscriber)
+            session.close()
+        }
+    }
+}
+
+extension ClientSession {
+    func subscribe(_ subscription: Subscription) {
+        guard subscriptions.insert(subscription) else { return }
+        desk.subscribers[subscription, default: [:]][index] = self
+        desk.shared.channels.add(subscription, on: desk.index)
+        updateScreening()
+    }
+
+    func unsubscribe(_ subscription: Subscription) {
+        guard subscriptions.remove(subscription) else { return }
+        desk.subscribers[subscription]?[index] = nil
+        if desk.subscribers[subscription]?.isEmpty == true { desk.subscribers[subscription] = nil }
+        desk.shared.channels.remove(subscription, on: desk.index)
+        updateScreening()
+    }
+
+    /// Without confirmations.
+    func unsubscribeAll() {
+        for subscription in subscriptions.all { unsubscribe(subscription) }
+    }
+
+    /// RESP2 cannot tell a message from a reply, so a subscriber may send few commands.
+    var isLimitedToPubSub: Bool { !subscriptions.isEmpty && options.encoder.version == .two }
+
+    func refusalWhileSubscribed(of command: CommandID) -> Reply? {
+        guard isLimitedToPubSub, ![.ping, .quit, .reset].contains(command),
+            !command.changesSubscriptions
+        else { return nil }
+        return .error(
+            "ERR Can't execute '\(command)': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+                + "QUIT / RESET are allowed in this context")
+    }
+
+    func maySubscribeToAll(as user: User) -> Bool {
+        subscriptions.all.allSatisfy {
+            user.mayUse(channel: $0.name, isPattern: $0.kind == .pattern)
+        }
+    }
+}

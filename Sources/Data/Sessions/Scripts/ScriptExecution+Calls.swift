@@ -1,0 +1,132 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+
+/// `redis.call`: which commands a script may run, and how. The error texts are those of Redis 7.0.
+extension ScriptExecution {
+    private static let notAllowed = Reply.error("ERR This Redis command is not allowed from script")
+
+    func effect(of words: [[UInt8]]) -> Effect {
+        let arguments = ArgumentList(words, replySizeMax: session.input.parser.replySizeMax)
+        guard let spec = CommandUse(in: arguments)?.spec else {
+            // An unknown subcommand of these is one of Redis' administrative ones.
+            let isAdministrative = ["cluster", "config"].contains(arguments.keyword(0))
+            return .reply(
+                isAdministrative
+                    ? Self.notAllowed : .error("ERR Unknown Redis command called from script"))
+        }
+        if let refusal = refusal(of: spec, arguments) {
+            desk.noteRejected(spec.id)
+            return .reply(refusal)
+        }
+        if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
+        current = (spec.id, desk.loop.now.monotonicNs)
+        let invocation = Invocation.interpret(ofScript: arguments)
+        switch invocation {
+        case .failure(let error): return .reply(error)
+        case .session(let id, _): return effect(ofKeyless: id, words)
+        case .key, .plan:
+            if session.tracking != nil, spec.flags.contains(.readonly) {
+                // Redis 7.0 tracks the declared keys, and later releases those that are read.
+                session.track(call.keys)
+                session.trackReads(of: arguments)
+            }
+            let run = CommandRun(invocation, named: spec.name, in: database)
+            return run.map(Effect.run) ?? .reply(Self.notAllowed)
+        }
+    }
+
+    private func refusal(of spec: CommandSpec, _ arguments: ArgumentList) -> Reply? {
+        guard spec.accepts(argumentCount: arguments.argumentCount) else {
+            return .error("ERR Wrong number of args calling Redis command from script")
+        }
+        // The options of `DCALL` apply to a whole transaction or not at all.
+        guard !spec.flags.contains(.noscript), spec.id != .dynamoCall else {
+            return Self.notAllowed
+        }
+        // A message has its own errors.
+        if !spec.id.publishes,
+            let refusal = session.input.parser.limits.refusal(of: arguments.values)
+        {
+            return refusal
+        }
+        if !session.user.isUnrestricted || spec.channels != nil,
+            let denial = session.user.denial(of: arguments)
+        {
+            session.note(denial, in: .script)
+            return denial.replyInScript
+        }
+        if isReadOnly, spec.flags.contains(.write) || spec.id.publishes {
+            return .error("ERR Write commands are not allowed from read-only scripts.")
+        }
+        if session.mode != .normal, !spec.flags.isDisjoint(with: [.write, .readonly]) {
+            return .error("ERR Replica can't interact with the keyspace")
+        }
+        if spec.group == .stream, spec.flags.contains(.blocking), Self.hasBlockOption(arguments) {
+            return .error("ERR \(spec.name) command is not allowed with BLOCK option from scripts")
+        }
+        return nil
+    }
+
+    private static func hasBlockOption(_ arguments: ArgumentList) -> Bool {
+        var index = 1
+        while index < arguments.argumentCount {
+            switch arguments.keyword(index) {
+            case "block": return true
+            case "streams": return false
+            case "group": index += 3
+            default: index += 1
+            }
+        }
+        return false
+    }
+
+    private func effect(ofKeyless id: CommandID, _ words: [[UInt8]]) -> Effect {
+        switch id {
+        case .ping where words.count == 1: return .reply(.simple("PONG"))
+        case .ping where words.count > 2:
+            return .reply(.error("ERR wrong number of arguments for 'ping' command"))
+        case .ping, .echo: return .reply(.bulk(words[1]))
+        case .time:
+            let us = desk.node.clusterTimeUs
+            return .reply(.array([.bulk("\(us / 1_000_000)"), .bulk("\(us % 1_000_000)")]))
+        case .select: return .reply(select(words[1]))
+        case .publish: return publish(words, .channel)
+        case .shardPublish: return publish(words, .shardChannel)
+        case .info, .scan, .keys, .randomKey, .dbSize:
+            if let refusal = ClientSession.refusalBySize(of: words, id) { return .reply(refusal) }
+            if id == .info { return .query { [desk] in desk.host.report(.info(words), done: $0) } }
+            return .query { [session, database] in
+                ScanCommands(session: session, in: database, done: $0).run(id, words, nil)
+            }
+        default: return .reply(Self.notAllowed)
+        }
+    }
+
+    private func select(_ text: [UInt8]) -> Reply {
+        do throws(CommandFailure) {
+            let selected = try Database(argument: text)
+            if selected != .zero, let refusal = session.refusalOfDatabases() { return refusal }
+            database = selected
+            return .ok
+        } catch {
+            return .error(error.text)
+        }
+    }
+
+    private func publish(_ words: [[UInt8]], _ kind: ChannelSpec.Kind) -> Effect {
+        guard words[1].count <= KeyRequest.keySizeMax else {
+            return .reply(.error("ERR a channel's name has at most \(KeyRequest.keySizeMax) bytes"))
+        }
+        guard words[2].count <= desk.configuration.valueBytesMax else {
+            return .reply(.error("ERR the message is larger than 'value-max'"))
+        }
+        let channel = Subscription(kind: kind, name: words[1])
+        guard transaction.buffer(ChannelMessage(channel: channel, payload: words[2])) else {
+            return .abort(.error("ERR Script aborted: its messages exceeded the memory limit"))
+        }
+        return .reply(.integer(Int64(desk.shared.channels.receiverCount(of: channel))))
+    }
+}

@@ -1,0 +1,159 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletScriptInterface
+
+/// One attempt of one script: drives its Lua run, and turns its calls into steps of a transaction.
+/// Confined to its loop.
+final class ScriptExecution {
+    /// What a `redis.call` leads to.
+    enum Effect {
+        case reply(Reply)
+        case run(CommandRun)
+        /// The closure is called with one that takes the reply, now or later.
+        case query((@escaping (Reply) -> Void) -> Void)
+        case abort(Reply)
+    }
+
+    /// How long it continues with calls that need no key, before other clients get a turn.
+    private static let sliceNs: UInt64 = 500_000
+    private static let logTextSizeMax = 4096
+    private static let retriedCodes = [
+        "NOQUORUM", "OVERLOADED", "CLOCK", "DISKFULL", "TRYAGAIN", "CLUSTERDOWN",
+    ]
+
+    unowned let transaction: ScriptTransaction
+    let session: ClientSession
+    /// `SELECT` changes it for this script only.
+    var database: Database
+    let call: ScriptCall
+    private var program: ScriptDesk.Program?
+    private var hasFetched = false
+    private var run: (any ScriptCoroutine)?
+    /// The command on keys that the script waits for.
+    private var command: CommandRun?
+    /// Whether a call that can write or publish has succeeded.
+    private var hasCalledWrite = false
+    /// What the run is resumed with.
+    private var reply: Reply?
+    /// The command that is being run, for the statistics.
+    var current: (id: CommandID, startedNs: UInt64)?
+
+    init(_ call: ScriptCall, _ program: ScriptDesk.Program?, in transaction: ScriptTransaction) {
+        self.call = call
+        self.program = program
+        self.transaction = transaction
+        (session, database) = (transaction.session, call.database)
+    }
+
+    var desk: ClientDesk { session.desk }
+    var footprint: Int { run?.footprint ?? 0 }
+    var runningCall: ScriptCall? { run == nil ? nil : call }
+    var isReadOnly: Bool { call.isReadOnly || program?.isReadOnly == true }
+
+    func advance(_ replies: [Reply]) -> TransactionBodyStep {
+        guard let run else { return begin() }
+        var replies = replies
+        let endNs = desk.loop.readMonotonicNs() + Self.sliceNs
+        repeat {
+            if let step = command?.advance(exchange(&replies, with: [])) {
+                guard case .finished(let result) = step else { return step }
+                command = nil
+                deliver(result)
+            }
+            if let step = take(run.resume(with: reply.take())) { return step }
+        } while desk.loop.readMonotonicNs() < endNs
+        return .later
+    }
+
+    /// Finds the code, and waits for a Lua state.
+    private func begin() -> TransactionBodyStep {
+        do {
+            if program == nil { program = try desk.scripts.program(for: call) }
+        } catch {
+            return .finished(error.reply)
+        }
+        guard let program else {
+            guard !hasFetched else {
+                let failure: ScriptFailure = call.source == .function ? .noFunction : .noScript
+                return .finished(failure.reply)
+            }
+            hasFetched = true
+            transaction.suspend()
+            desk.scripts.fetch(for: call) { [weak self] in self?.transaction.wake() }
+            return .later
+        }
+        guard desk.scripts.admit(transaction) else {
+            transaction.suspend()
+            return .later
+        }
+        run = desk.scripts.start(program, call)
+        return advance([])
+    }
+
+    /// Returns nil if the script can continue.
+    private func take(_ step: ScriptStep) -> TransactionBodyStep? {
+        switch step {
+        case .yielded: return .later
+        case .aborted(let error): return .aborted(error)
+        case .finished(.error(let text)): return .finished(ownError(text))
+        case .finished(let result): return .finished(result)
+        case .checkPermission(let words): reply = permission(for: words)
+        case .log(let level, let text): log(level, text)
+        case .call(let words):
+            switch effect(of: words) {
+            case .reply(let result): deliver(result)
+            case .run(let next): command = next
+            case .abort(let error): return .aborted(error)
+            case .query(let query):
+                transaction.suspend()
+                query { [weak self] result in
+                    self?.deliver(result)
+                    self?.transaction.wake()
+                }
+                return .later
+            }
+        }
+        return nil
+    }
+
+    /// The script's writes are committed, so its error must not make a client send it again.
+    private func ownError(_ text: String) -> Reply {
+        let text = ErrorLine.defusing(text)
+        let line = ErrorLine(text)
+        if injected(.hidesScriptWrites) { return .error(text) }
+        let hidesEffects = line.outcome == .notDone && hasCalledWrite && transaction.hasEffects
+        guard hidesEffects || Self.retriedCodes.contains(line.code) else {
+            return .error(text)
+        }
+        return .error(line.code, .done, line.message)
+    }
+
+    private func deliver(_ result: Reply) {
+        reply = result
+        guard let (id, startedNs) = current.take() else { return }
+        if !hasCalledWrite, result.errorLine?.outcome != .notDone {
+            hasCalledWrite = id.publishes || CommandTable.spec(id).flags.contains(.write)
+        }
+        desk.noteAnswered(id, ns: desk.loop.now.monotonicNs &- startedNs, isError: result.isError)
+    }
+
+    private func permission(for words: [[UInt8]]) -> Reply {
+        let arguments = ArgumentList(words)
+        guard let use = CommandUse(in: arguments) else {
+            return .error("ERR Invalid command passed to redis.acl_check_cmd()")
+        }
+        guard use.spec.accepts(argumentCount: words.count) else {
+            return .error("ERR Wrong number of args for redis.acl_check_cmd()")
+        }
+        return .boolean(session.user.denial(of: arguments) == nil)
+    }
+
+    private func log(_ level: ScriptStep.LogLevel, _ text: String) {
+        let shown = String(decoding: text.utf8.prefix(Self.logTextSizeMax), as: UTF8.self)
+        session.record(.scriptLogged(level, shown))
+    }
+}

@@ -1,0 +1,198 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletRESP
+
+/// The state of a session's transaction that runs scripts: an `EVAL`, or a `MULTI` block.
+///
+/// Its scripts run one after another. They share the time limit, which its locks' leases allow
+/// for, and the messages that are published after the commit. Confined to its loop.
+final class ScriptTransaction {
+    /// Messages that are in flight to the members at once.
+    private static let messagesBatchMax = 128
+    /// As for a client's pipeline: each member is sent its own copy.
+    private static let messagesBatchBytesMax = 4 << 20
+    /// What a buffered message takes beyond its bytes.
+    private static let messageOverhead = 128
+
+    let session: ClientSession
+    let limitMs: Int
+    /// Whether it waits for `ScriptDesk.admit`.
+    var isInLine = false
+    /// Whether this attempt has changed a key or buffered a message.
+    private(set) var hasEffects = false
+
+    private var execution: ScriptExecution?
+    /// When the first script of this attempt was due to start.
+    private var startedNs: UInt64?
+    private var abortReply: Reply?
+    private var messages: [ChannelMessage] = []
+    private var messagesSize = 0
+    /// The reply of the body, once it has asked to commit.
+    private var result: Reply?
+    /// Whether the next `.later` waits for `wake` instead of the next pass, and how it resumes.
+    private var isSuspended = false
+    private var resume: (() -> Void)?
+
+    init(_ session: ClientSession) {
+        self.session = session
+        limitMs = session.desk.configuration.scriptTimeLimitMs
+    }
+
+    private var scripts: ScriptDesk { session.desk.scripts }
+    var footprint: Int { (execution?.footprint ?? 0) + messagesSize }
+    var runningCall: ScriptCall? { abortReply == nil ? execution?.runningCall : nil }
+    var elapsedNs: UInt64 { startedNs.map { session.desk.loop.readMonotonicNs() - $0 } ?? 0 }
+
+    // MARK: The body
+
+    /// One of its scripts, as a body or a part of one.
+    ///
+    /// - Parameter program: nil to look for the code when the script's turn comes.
+    func body(for call: ScriptCall, _ program: ScriptDesk.Program? = nil) -> any TransactionBody {
+        ScriptBody(owner: session.desk.loop.confine(self), call: call, program: program)
+    }
+
+    /// The plan that runs `body`, whose scripts are from `body(for:)`.
+    func plan(
+        _ body: any TransactionBody, keys: [TransactionKey], mayWrite: Bool,
+        consistency: ConsistencyOverride? = nil
+    ) -> MultiKeyPlan {
+        var options = session.transactionOptions(for: keys, runningMs: limitMs)
+        (options.mayWrite, options.consistency) = (mayWrite, consistency)
+        let whole = WholeBody(owner: session.desk.loop.confine(self), inner: body)
+        return MultiKeyPlan(transaction: whole, options)
+    }
+
+    private struct ScriptBody: TransactionBody {
+        let owner: @Sendable () -> ScriptTransaction
+        let call: ScriptCall
+        let program: ScriptDesk.Program?
+
+        func advance(_ replies: [Reply]) -> TransactionBodyStep {
+            owner().advance(call, program, replies)
+        }
+
+        /// `WholeBody` drops the run.
+        func restart() {}
+    }
+
+    /// Reports restarts and the end to the transaction; a script in a block sees neither.
+    private struct WholeBody: TransactionBody {
+        let owner: @Sendable () -> ScriptTransaction
+        var inner: any TransactionBody
+
+        mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
+            let step = inner.advance(replies)
+            if case .finished(let reply) = step { owner().result = reply }
+            return step
+        }
+
+        mutating func restart() {
+            inner.restart()
+            owner().reset()
+        }
+
+        func noteWrites() { owner().hasEffects = true }
+    }
+
+    private func advance(_ call: ScriptCall, _ program: ScriptDesk.Program?, _ replies: [Reply])
+        -> TransactionBodyStep
+    {
+        startedNs = startedNs ?? session.desk.loop.readMonotonicNs()
+        checkLimits()
+        let current = execution ?? ScriptExecution(call, program, in: self)
+        execution = current
+        let step = abortReply.map { .aborted($0) } ?? current.advance(replies)
+        switch step {
+        case .requests, .later: return step
+        case .aborted: scripts.abortCount += 1
+        case .finished: break
+        }
+        dropRun()
+        return step
+    }
+
+    private func dropRun() {
+        (execution, isSuspended) = (nil, false)
+        scripts.release(self)
+    }
+
+    private func reset() {
+        dropRun()
+        (startedNs, messages, messagesSize, result, hasEffects) = (nil, [], 0, nil, false)
+    }
+
+    // MARK: Waiting and aborting
+
+    /// Has the body's next `.later` wait for `wake`.
+    func suspend() { isSuspended = true }
+
+    func wake() {
+        isSuspended = false
+        resume.take()?()
+    }
+
+    /// See `ClientDesk.discardAll`.
+    func discard() { resume = nil }
+
+    /// Takes the plan's `.later`.
+    func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
+        let goOn = { [session] in session.desk.longCommands.rest(session, progress, command) }
+        if isSuspended { resume = goOn } else { goOn() }
+    }
+
+    /// Discards everything at the next step of a script.
+    func abort(_ reply: Reply) {
+        abortReply = abortReply ?? reply
+        wake()
+    }
+
+    func checkLimits() {
+        guard !session.state.isGone else { return abort(.error("ERR the client has gone")) }
+        guard elapsedNs > UInt64(limitMs) * 1_000_000 else { return }
+        guard !isInLine else {
+            return abort(.error("OVERLOADED", .notDone, "too many scripts are running"))
+        }
+        abort(.error("ERR Script aborted: it exceeded the time limit of \(limitMs) ms"))
+    }
+
+    // MARK: Messages
+
+    /// Returns false if the messages exceed the memory limit.
+    func buffer(_ message: ChannelMessage) -> Bool {
+        messages.append(message)
+        hasEffects = true
+        messagesSize += message.channel.name.count + message.payload.count + Self.messageOverhead
+        return messagesSize <= session.desk.configuration.scriptMemoryBytesMax
+    }
+
+    /// Takes the plan's reply. Calls `done` once the messages of a commit are published.
+    func finish(_ reply: Reply, done: @escaping () -> Void) {
+        dropRun()
+        session.script = nil
+        // An error is the script's own, or says that the commit has failed.
+        guard !messages.isEmpty, let result, !reply.isError || reply == result else {
+            return done()
+        }
+        publish(messages[...], done: done)
+    }
+
+    private func publish(_ rest: ArraySlice<ChannelMessage>, done: @escaping () -> Void) {
+        let desk = session.desk
+        var size = 0
+        let batch = rest.prefix(Self.messagesBatchMax).prefix { message in
+            defer { size += message.payload.count }
+            return size < Self.messagesBatchBytesMax
+        }
+        var missing = batch.count
+        for request in batch.map(ChannelRequest.publish) {
+            _ = desk.serve(request)
+            desk.askMembers(request.words) { [self] _ in
+                missing -= 1
+                guard missing == 0 else { return }
+                guard rest.count > batch.count else { return done() }
+                desk.loop.after(ms: 0) { self.publish(rest.dropFirst(batch.count), done: done) }
+            }
+        }
+    }
+}

@@ -1,0 +1,174 @@
+internal import MartletCommands
+internal import MartletPlacement
+internal import MartletRESP
+
+/// What a `Transaction` runs: a multi-key command, the commands of `MULTI`, or a script.
+///
+/// Its requests see its own writes, and nobody else does until it has finished. It may be restarted
+/// at any step, so it must have no other effect before the transaction's reply.
+protocol TransactionBody: Sendable {
+    /// Takes the replies to the previous step's requests (none at first) and returns the next step.
+    mutating func advance(_ replies: [Reply]) -> TransactionBodyStep
+
+    /// Returns to the state before the first step.
+    mutating func restart()
+
+    /// Called before `advance` once the transaction has changed a key.
+    func noteWrites()
+}
+
+extension TransactionBody {
+    func noteWrites() {}
+}
+
+/// The next step of a `TransactionBody`.
+enum TransactionBodyStep: Sendable {
+    /// Those on one key run in order. Each needs `mayRunInTransaction`, and names its database.
+    ///
+    /// - Parameter command: the name of the client's command that they are parts of.
+    case requests([KeyRequest], command: String)
+    /// Call `advance` again in a later pass, with no replies.
+    case later
+    /// Commit, and reply with this.
+    case finished(Reply)
+    /// Discard all writes, and reply with this.
+    case aborted(Reply)
+}
+
+/// Runs one command on keys as a part of a body.
+struct CommandRun: TransactionBody {
+    private enum Form {
+        case key(KeyRequest)
+        case plan(MultiKeyPlan)
+    }
+
+    private let original: Form
+    private var current: Form
+    private let name: String
+    private let database: Database
+
+    /// Nil unless it is a command on keys that may run in a transaction. A blocking command tries
+    /// its keys once.
+    init?(_ invocation: Invocation, named name: String, in database: Database) {
+        switch invocation {
+        case .key(let request) where request.operation.mayRunInTransaction: original = .key(request)
+        case .plan(var plan) where plan.mayRunInTransaction:
+            plan.select(database)
+            original = .plan(plan)
+        case .key, .plan, .session, .failure: return nil
+        }
+        (current, self.name, self.database) = (original, name, database)
+    }
+
+    /// Its only request, if it is a single-key command.
+    var request: KeyRequest? {
+        guard case .key(var request) = original else { return nil }
+        request.database = request.database ?? database
+        return request
+    }
+
+    mutating func restart() { current = original }
+
+    mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
+        guard case .plan(var plan) = current else {
+            if let reply = replies.first { return .finished(reply) }
+            return .requests(request.map { [$0] } ?? [], command: name)
+        }
+        // Keeps the plan's buffers unique while it runs.
+        current = original
+        defer { current = .plan(plan) }
+        switch plan.advance(replies: replies) {
+        case .finished(let reply): return .finished(reply)
+        case .later: return .later
+        case .requests(var requests):
+            for index in requests.indices {
+                requests[index].database = requests[index].database ?? database
+            }
+            return .requests(requests, command: name)
+        }
+    }
+}
+
+/// The commands between `MULTI` and `EXEC`. It replies with their replies, or with a null array if
+/// a watched key has changed.
+struct CommandList: TransactionBody {
+    /// A command or script, or the reply of one whose arguments are invalid.
+    enum Item: Sendable {
+        case command(CommandRun)
+        case script(any TransactionBody)
+        case failure(Reply)
+    }
+
+    /// Single-key commands that are started together.
+    private static let batchMax = 256
+
+    private let items: [Item]
+    private let watches: [(key: TransactionKey, version: Int64)]
+    private var hasChecked = false
+    private var replies: [Reply] = []
+    private var repliesBytes = 0
+    /// The multi-key command or script in progress.
+    private var running: (any TransactionBody)?
+
+    init(_ items: [Item], watches: [(key: TransactionKey, version: Int64)]) {
+        self.items = items
+        self.watches = watches
+    }
+
+    mutating func restart() { self = CommandList(items, watches: watches) }
+
+    mutating func advance(_ new: [Reply]) -> TransactionBodyStep {
+        var new = new
+        if !hasChecked, !watches.isEmpty {
+            guard !new.isEmpty else {
+                let version = Operation.version
+                return .requests(
+                    watches.map {
+                        KeyRequest(key: $0.key.bytes, operation: version, database: $0.key.database)
+                    }, command: "watch")
+            }
+            guard zip(watches, new).allSatisfy({ WatchVersion.isUnchanged(since: $0.version, $1) })
+            else { return .aborted(.nullArray) }
+            (hasChecked, new) = (true, [])
+        }
+        if running == nil { for reply in new { keep(reply) } }
+        while replies.count < items.count {
+            guard let step = running?.advance(new) else {
+                if let step = beginNext() { return step }
+                new = []
+                continue
+            }
+            guard case .finished(let reply) = step else { return step }
+            running = nil
+            keep(reply)
+        }
+        return .finished(.array(replies))
+    }
+
+    /// Returns the requests of the next single-key commands, if the next command is one.
+    private mutating func beginNext() -> TransactionBodyStep? {
+        var requests: [KeyRequest] = []
+        for item in items[replies.count...].prefix(Self.batchMax) {
+            guard case .command(let run) = item, let request = run.request else { break }
+            requests.append(request)
+        }
+        guard requests.isEmpty else { return .requests(requests, command: "exec") }
+        switch items[replies.count] {
+        case .command(let run): running = run
+        case .script(let script):
+            running = script
+            running?.restart()
+        case .failure(let reply): keep(reply)
+        }
+        return nil
+    }
+
+    private mutating func keep(_ reply: Reply) {
+        let size = reply.memorySize
+        guard repliesBytes + size <= TransactionStep.repliesBytesMax else {
+            return replies.append(TransactionStep.repliesTooLarge)
+        }
+        repliesBytes += size
+        replies.append(reply)
+    }
+}

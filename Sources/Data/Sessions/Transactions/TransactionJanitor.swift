@@ -1,0 +1,175 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletRESP
+
+/// Finishes the transactions that their drivers have left, and removes the records of finished
+/// ones.
+///
+/// Each event loop has one. It says which plans to run, as a client would, and takes their replies.
+struct TransactionJanitor: Sendable {
+    /// A plan in flight.
+    enum Job: Sendable, Equatable {
+        case recover(TransactionID)
+        case forget([TransactionID])
+        /// Finds the commit records of this node's earlier runs.
+        case sweep
+    }
+
+    private struct Recovery: Sendable {
+        let id: TransactionID
+        /// Whether this node is its driver. Then it tries until it succeeds, and forgets it
+        /// afterwards.
+        var isOwn: Bool
+        /// .max while its plan is in flight.
+        var dueNs: UInt64 = 0
+        var failures = 0
+    }
+
+    /// Beyond these, records stay until they expire, and locks until their recovery times out.
+    private static let countMax = 1 << 16
+    private static let runningMax = 64
+    private static let forgottenAtOnceMax = 1024
+    /// Of another node's transaction. Its locks here go after that, unless they are linearizable.
+    private static let failuresMax = 8
+    private static let forgetPauseNs: UInt64 = 100_000_000
+
+    private var lastID: TransactionID
+    private let usesLogs: Bool
+    private var recoveries: [Recovery] = []
+    private var finished: [TransactionID] = []
+    private var forgetDueNs: UInt64 = 0
+    /// .max while the sweep is in flight, and nil after it.
+    private var sweepDueNs: UInt64?
+    /// Whether transactions of earlier runs may be stored only in part.
+    private(set) var isSweeping: Bool
+
+    /// - Parameter run: different for each run of the node.
+    /// - Parameter sweeps: whether the last run may have stopped during a transaction.
+    /// - Parameter usesLogs: whether such a transaction may have been linearizable.
+    init(node: NodeNumber, run: UInt64, loop: Int, sweeps: Bool, usesLogs: Bool = false) {
+        self.usesLogs = usesLogs
+        lastID = TransactionID(driver: node, run: run << 8 | UInt64(loop & 0xFF), serial: 0)
+        (isSweeping, sweepDueNs) = (sweeps, sweeps ? 0 : nil)
+    }
+
+    var isIdle: Bool { recoveries.isEmpty && finished.isEmpty && sweepDueNs == nil }
+
+    /// The ID of a new transaction of this loop.
+    mutating func nextID() -> TransactionID {
+        lastID.serial += Transaction.attemptsMax
+        return lastID
+    }
+
+    mutating func note(_ aftermath: Transaction.Aftermath) {
+        switch aftermath {
+        case .forget(let id): if finished.count < Self.countMax { finished.append(id) }
+        case .recover(let id): recover(id, isOwn: true)
+        }
+    }
+
+    /// This loop has locks of the transaction: see `ShardEffect.recoverTransaction`.
+    mutating func recoverForLocks(_ id: TransactionID) { recover(id, isOwn: false) }
+
+    private mutating func recover(_ id: TransactionID, isOwn: Bool) {
+        if let index = recoveries.firstIndex(where: { $0.id == id }) {
+            if isOwn { recoveries[index].isOwn = true }
+        } else if recoveries.count < Self.countMax {
+            recoveries.append(Recovery(id: id, isOwn: isOwn))
+        }
+    }
+
+    /// The plans to start now. Call it regularly unless `isIdle`.
+    mutating func due(nowNs: UInt64) -> [(job: Job, plan: MultiKeyPlan)] {
+        var jobs: [(job: Job, plan: MultiKeyPlan)] = []
+        if let dueNs = sweepDueNs, dueNs <= nowNs {
+            sweepDueNs = .max
+            let lists = TransactionDecision.list(of: lastID.driver, usesLogs: usesLogs)
+            jobs.append((.sweep, MultiKeyPlan(Requests(lists))))
+        }
+        var room = Self.runningMax - recoveries.count { $0.dueNs == .max }
+        for index in recoveries.indices where room > 0 && recoveries[index].dueNs <= nowNs {
+            let id = recoveries[index].id
+            (recoveries[index].dueNs, room) = (.max, room - 1)
+            jobs.append((.recover(id), MultiKeyPlan(TransactionRecovery(id: id))))
+        }
+        if !finished.isEmpty, forgetDueNs <= nowNs {
+            let ids = Array(finished.prefix(Self.forgottenAtOnceMax))
+            finished.removeFirst(ids.count)
+            forgetDueNs = .max
+            jobs.append((.forget(ids), MultiKeyPlan(Requests(TransactionDecision.forget(ids)))))
+        }
+        return jobs
+    }
+
+    /// Takes a plan's reply. Returns the transaction whose locks can go now, if any.
+    mutating func finish(_ job: Job, _ reply: Reply, nowNs: UInt64) -> TransactionID? {
+        defer {
+            isSweeping = isSweeping && (sweepDueNs != nil || recoveries.contains(where: \.isOwn))
+        }
+        switch job {
+        case .sweep:
+            sweepDueNs = reply.isError ? nowNs + Self.forgetPauseNs : nil
+            guard case .array(let lists) = reply else { return nil }
+            for case .array(let fields) in lists {
+                for id in TransactionDecision.committed(in: fields)
+                where id.run >> 8 != lastID.run >> 8 {
+                    recover(id, isOwn: true)
+                }
+            }
+            return nil
+        case .forget(let ids):
+            if reply.isError { for id in ids { note(.forget(id)) } }
+            let isBehind = finished.count >= Self.forgottenAtOnceMax && !reply.isError
+            forgetDueNs = isBehind ? nowNs : nowNs + Self.forgetPauseNs * (reply.isError ? 10 : 1)
+            return nil
+        case .recover(let id): return finishRecovery(of: id, hasFailed: reply.isError, nowNs: nowNs)
+        }
+    }
+
+    private mutating func finishRecovery(of id: TransactionID, hasFailed: Bool, nowNs: UInt64)
+        -> TransactionID?
+    {
+        guard let index = recoveries.firstIndex(where: { $0.id == id }) else {
+            fatalError("a recovery has ended twice")
+        }
+        recoveries[index].failures += 1
+        let recovery = recoveries[index]
+        let mayGiveUp = !recovery.isOwn && !id.isLinearizable
+        guard !hasFailed || mayGiveUp && recovery.failures > Self.failuresMax else {
+            recoveries[index].dueNs = nowNs + 10_000_000 << min(recovery.failures, 7)
+            return nil
+        }
+        recoveries.remove(at: index)
+        if recovery.isOwn { note(.forget(id)) }
+        return id
+    }
+}
+
+/// Replies with the replies to its requests, or with the first error.
+private struct Requests: MultiKeyCommand {
+    private var requests: [KeyRequest]?
+
+    init(_ requests: [KeyRequest]) { self.requests = requests }
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        requests.take().map { .requests($0) } ?? .finished(.array(replies))
+    }
+}
+
+/// Decides a transaction that its driver may have left, and stores its writes if it has committed.
+///
+/// Any node may run this, any number of times. It replies OK, or an error if it must be run again.
+private struct TransactionRecovery: MultiKeyCommand {
+    let id: TransactionID
+    var stagesBegun = 0
+
+    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        defer { stagesBegun += 1 }
+        guard stagesBegun > 0 else { return .requests([TransactionDecision.propose(nil, for: id)]) }
+        guard stagesBegun == 1, case .bulk(let record) = replies[0],
+            let writes = try? TransactionDecision.writes(in: record), !writes.isEmpty
+        else { return .finished(.ok) }
+        return .requests(
+            writes.map { $0.key.request(TransactionStep(id, .commit(record: $0.record))) })
+    }
+}

@@ -1,0 +1,73 @@
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSessions
+internal import MartletSettings
+
+/// What tools ask of every Redis: the answers of a server that has no modules.
+struct ToolCommands: NodeCommandHandler {
+    let session: ClientSession
+    let node: NodeServices
+
+    static let handlers: Handlers = [
+        .memoryStats: { group, _ in group.report(.memory) },
+        .memoryDoctor: { group, _ in group.answer(.verbatim(Array(memoryAdvice.utf8))) },
+        .memoryPurge: { group, _ in
+            group.answerFromWorker {
+                ProcessFacts.returnFreeMemory()
+                return .ok
+            }
+        },
+        .moduleList: { group, _ in group.answer(.array([])) },
+        .role: { group, _ in group.answer(.array([.bulk("master"), .integer(0), .array([])])) },
+        .shutdown: { $0.shutDown($1) },
+        .wait: { $0.countReplicas($1) },
+        .lastSave: { group, _ in
+            group.answer(.integer(Int64(group.node.startedAt.wallMs / 1000)))
+        },
+    ]
+
+    // MARK: SHUTDOWN
+
+    /// Asks the node to stop; there is no reply but the end of the connection. What to save is no
+    /// question here: all that was acknowledged is in the log already.
+    private func shutDown(_ arguments: [[UInt8]]) {
+        var isAbort = false
+        var saves: Bool?
+        for word in arguments.dropFirst() {
+            switch Keyword(word) {
+            case "save" where saves == nil: saves = true
+            case "nosave" where saves == nil: saves = false
+            case "now", "force": break
+            case "abort" where arguments.count == 2: isAbort = true
+            default: return answer(.error("ERR syntax error"))
+            }
+        }
+        guard !isAbort else { return answer(.error("ERR No shutdown in progress.")) }
+        node.log.info("a client requested shutdown", ["client": .text(info.address)])
+        session.awaitExit()
+        node.requestStop()
+    }
+
+    // MARK: MEMORY
+
+    private static let memoryAdvice =
+        "'memory' bounds what is cached and what waits to be written to the disk, 'client-memory' "
+        + "what clients make the node hold: INFO memory shows how much that is.\n"
+
+    // MARK: WAIT
+
+    /// All writes of this connection are acknowledged by now, so each is on w replicas at least,
+    /// one of which stands for Redis' master. More are told of them anyway, and nobody would know
+    /// sooner by waiting.
+    private func countReplicas(_ arguments: [[UInt8]]) {
+        guard Int64(decimal: arguments[1]) != nil, let timeoutMs = Int64(decimal: arguments[2])
+        else { return answer(.error("ERR value is not an integer or out of range")) }
+        guard timeoutMs >= 0 else { return answer(.error("ERR timeout is negative")) }
+        answer(.integer(Int64(desk.rules.replicasOfWrites(consistency) - 1)))
+    }
+}

@@ -1,0 +1,33 @@
+internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlacement
+
+/// Until when a run has met the conditions of each consistency mode.
+struct Health {
+    /// Until then no node had failed or stalled, and messages arrived in order.
+    private(set) var healthyUntilNs = UInt64.max
+    /// Until then a majority of every partition's replicas had kept its data.
+    private(set) var majoritiesUntilNs = UInt64.max
+    /// The fewest replicas that a key has had.
+    private(set) var replicasMin = Int.max
+    private var sampledNs: UInt64 = 0
+
+    /// Call at each step. What it finds may have happened at any time since the last call.
+    mutating func sample(_ cluster: Cluster, _ damage: Damage, hasFaults: Bool) {
+        defer { sampledNs = cluster.timeNs }
+        let shards = cluster.nodes.flatMap { $0.process?.shards ?? [] }
+        // A member that has left is killed without a drain.
+        if hasFaults || !cluster.weather.keepsOrder || cluster.nodes.contains(where: \.isRetired)
+            || shards.contains(where: { $0.plane.counters.lockTimeouts > 0 })
+        {
+            healthyUntilNs = min(healthyUntilNs, sampledNs)
+        }
+        for shard in shards {
+            replicasMin = min(replicasMin, shard.topology.n, shard.topology.placement.replicaCount)
+        }
+        let failed = cluster.nodes.count {
+            $0.wasRestored || damage.hasCorruption(on: $0.index) || damage.isLost($0.index)
+        }
+        if 2 * failed >= replicasMin { majoritiesUntilNs = min(majoritiesUntilNs, sampledNs) }
+    }
+}

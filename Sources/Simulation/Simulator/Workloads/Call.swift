@@ -1,0 +1,56 @@
+internal import MartletRESP
+
+/// One request of a session's client, and its result.
+final class Call {
+    enum Form: String {
+        case plain
+        /// Under `DCALL ONCE`.
+        case once
+        case multi
+        /// The first command reads a watched key, and the others follow in `MULTI`.
+        case watch
+        /// By `EVAL`, or by `SCRIPT LOAD` and `EVALSHA`.
+        case script, stored
+    }
+
+    let form: Form
+    let commands: [[String]]
+    /// The unique string that it writes, if it has one.
+    let token: String?
+    let startNs: UInt64
+    /// Nil while it is in flight, and if its connection broke.
+    var end: (ns: UInt64, reply: Reply)?
+    /// Whether all nodes knew from its start to its end that too few had disk space.
+    var lackedSpace = false
+
+    init(_ form: Form, _ commands: [[String]], token: String? = nil, startNs: UInt64) {
+        (self.form, self.commands, self.token, self.startNs) = (form, commands, token, startNs)
+    }
+
+    /// Whether the client may conclude that it has had no effect.
+    var isNotDone: Bool { end?.reply == .nullArray || end?.reply.errorLine?.outcome == .notDone }
+
+    /// Whether it may take effect at any time, or never.
+    var isUnknown: Bool {
+        guard let reply = end?.reply else { return true }
+        // A block that has run key by key has its failures among its replies.
+        if case .array(let parts) = reply { return parts.contains(where: \.isError) }
+        return reply.errorLine.map { $0.outcome != .notDone && $0.outcome != .done } ?? false
+    }
+
+    var isAcknowledged: Bool { !isNotDone && !isUnknown }
+
+    var text: String {
+        let result = end.map { "\($0.reply.summary) at \($0.ns / 1000) µs" } ?? "no reply"
+        return "\(form) \(Text.show(commands)) at \(startNs / 1000) µs → \(result)"
+    }
+}
+
+extension Reply {
+    /// Its bulk strings, at any depth.
+    var strings: [String] {
+        if case .array(let parts) = self { return parts.flatMap(\.strings) }
+        if case .bulk = self { return [summary] }
+        return []
+    }
+}

@@ -1,0 +1,77 @@
+/// A workload of sessions: the requests that clients send to one `KeyGroup`.
+enum Feature: String, CaseIterable {
+    case strings, bank, queues, sets, hashes, streams
+    case sortedSets = "sorted sets"
+    /// Scripts add each element to two sets.
+    case pairs
+    /// Keys whose TTL is extended before it ends.
+    case leases
+
+    /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
+    ///
+    /// `A`, `B` and `C` are the group's keys in a random order, and `X`, `Y` and `Z` in a fixed one.
+    /// `#` is a unique string, `%` a unique number, and `?` one of three numbers.
+    var requests: [String] {
+        switch self {
+        case .strings:
+            [
+                "SET A #", "SET X #", "GET A", "GET X", "SET X # NX", "SET A # XX", "DEL A",
+                "GETDEL X", "GETSET X #",
+                "SET A # EX 900000000", "PERSIST A", "MSET A # B #", "MGET A B C", "DEL A B",
+                "MSETNX A # B #", "RENAME A B",
+                "once MSETNX A # B #", "once RENAME A B", "watch GET X; SET X #",
+                "watch GET X; INFO; SET X #",
+                "script SET A #; LPOP A",
+            ]
+        case .bank:
+            [
+                "INCRBY A %", "GET A", "MGET A B C", "once INCRBY A %",
+                "multi DECRBY A %; INCRBY B %", "multi GET A; INFO; INCRBY B %",
+                "script GET A; GET B; SET A $0-3; SET B $1+3", "stored GET A; GET B; GET C",
+            ]
+        case .queues:
+            [
+                "RPUSH A #", "RPUSH X #", "RPUSH X #", "LPOP A", "LPOP X", "BLPOP X 0.1", "LLEN A",
+                "LMOVE A B LEFT RIGHT",
+                "BLMOVE X Y LEFT RIGHT 0.1", "script LMOVE A B LEFT RIGHT; LLEN C",
+            ]
+        case .sets:
+            [
+                "SADD A #", "SADD X #", "SADD A ?", "SREM A ?", "SCARD X", "SMEMBERS A",
+                "SMOVE A B ?", "once SMOVE A B ?",
+                "SUNIONSTORE X X", "SUNIONSTORE A A B", "DEL A",
+            ]
+        case .hashes:
+            [
+                "HSET A ? #", "HSET X # #", "HGET A ?", "HDEL A ?", "HLEN X",
+                "HEXPIRE A 900000000 FIELDS 1 ?", "HPERSIST A FIELDS 1 ?",
+                "multi HSET A ? #; HDEL B ?", "RENAME A B",
+            ]
+        case .streams:
+            [
+                "XADD A * f #", "XADD X * f #", "XLEN A", "XTRIM A MAXLEN ?",
+                "multi XADD A * f #; XLEN B", "DEL A",
+            ]
+        case .sortedSets:
+            [
+                "ZADD A % #", "ZADD X % #", "ZPOPMIN A", "ZCARD X", "ZRANGESTORE X X 0 -1",
+                "ZRANGESTORE A B 0 -1",
+            ]
+        case .pairs: ["script SADD X #; SADD Y #", "script SCARD X; SCARD Y"]
+        // `Leases` has a sequence of its own.
+        case .leases: []
+        }
+    }
+
+    /// Reads everything that a key holds.
+    func read(_ key: String) -> [String] {
+        switch self {
+        case .strings, .bank: ["GET", key]
+        case .queues, .leases: ["LRANGE", key, "0", "-1"]
+        case .sets, .pairs: ["SMEMBERS", key]
+        case .hashes: ["HVALS", key]
+        case .streams: ["XLEN", key]
+        case .sortedSets: ["ZRANGE", key, "0", "-1"]
+        }
+    }
+}

@@ -1,0 +1,164 @@
+internal import MartletHistories
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+
+/// Holds the calls on a `KeyGroup` against what the manual promises for its mode.
+struct GroupChecker {
+    let scene: Scene
+    /// How often each rule could have been broken.
+    private(set) var cases = Tally()
+    /// The acknowledged calls, and those of them for which an order was found.
+    private(set) var acknowledged = 0
+    private(set) var ordered = 0
+
+    init(_ scene: Scene) { self.scene = scene }
+
+    mutating func check(_ group: KeyGroup) {
+        guard group.feature != .leases else { return checkLease(group) }
+        acknowledged += group.calls.count(where: \.isAcknowledged)
+        checkOrder(group)
+        checkRefusals(group)
+        if group.feature == .queues { checkElements(group) }
+        if group.feature == .pairs { checkPairs(group) }
+    }
+
+    private func excuse(_ rule: Rule, _ excuse: Excuse, count: Int = 1) {
+        scene.shares.noteExcuse(excuse, rule, count: count)
+    }
+
+    /// From when on the group's calls need not be strictly serializable.
+    private func horizon(of group: KeyGroup) -> (ns: UInt64, excuse: Excuse) {
+        let flushNs = scene.flushes.all.first { $0.lastNs >= group.createdNs }?.firstNs ?? .max
+        let own: (ns: UInt64, excuse: Excuse) =
+            switch group.mode {
+            case .available: (0, .availableMode)
+            case .ordered: (scene.health.healthyUntilNs, .orderedUnderFaults)
+            case .linearizable: (scene.health.majoritiesUntilNs, .logMajorityLost)
+            }
+        return flushNs < own.ns ? (flushNs, .flushed) : own
+    }
+
+    /// Why an acknowledged write may be gone; nil if it must not be.
+    private func loss(of call: Call, in group: KeyGroup) -> Excuse? {
+        if call.startNs <= scene.flushes.lastNs { return .flushed }
+        if group.mode == .linearizable {
+            return scene.health.majoritiesUntilNs < .max ? .logMajorityLost : nil
+        }
+        let isDurable = scene.cluster.options.acknowledgesDurable
+        let isLost = group.objectKeys.contains {
+            2 * scene.damage.nodeCount($0, sinceNs: call.startNs, durableOnly: isDurable)
+                > scene.health.replicasMin
+        }
+        return isLost ? .copiesLost : nil
+    }
+
+    /// One order, consistent with real time, explains all replies.
+    private mutating func checkOrder(_ group: KeyGroup) {
+        let (endNs, reason) = horizon(of: group)
+        func isJudged(_ call: Call) -> Bool { call.isAcknowledged && call.end?.ns ?? .max < endNs }
+        let calls = group.calls.filter {
+            isJudged($0) || $0.startNs < endNs && !RedisModel.onlyReads($0) && !$0.isNotDone
+        }
+        let operations = calls.map { call in
+            let end = isJudged(call) ? call.end : nil
+            return Linearizability<RedisModel>.Operation(startNs: call.startNs, endNs: end?.ns) {
+                var model = $0
+                return model.run(call, reply: end?.reply) ? model : nil
+            }
+        }
+        let count = calls.count(where: isJudged)
+        excuse(
+            .strictlySerializable, reason, count: group.calls.count(where: \.isAcknowledged) - count
+        )
+        switch Linearizability(operations).check(from: RedisModel()) {
+        case .linearizable:
+            cases.add(Rule.strictlySerializable.rawValue, count)
+            ordered += count
+        case .undecided: excuse(.strictlySerializable, .searchTooLong, count: count)
+        case .impossible(let index):
+            scene.fail(.strictlySerializable, "no order explains \(calls[index].text)")
+        }
+    }
+
+    /// Nobody ever sees a write that was not done, or one that was known to lack its quorum.
+    private mutating func checkRefusals(_ group: KeyGroup) {
+        let seen = Set(group.calls.flatMap { $0.end?.reply.strings ?? [] })
+        for call in group.calls {
+            let wasHopeless =
+                call.lackedSpace && ["RPUSH", "SADD", "ZADD"].contains(call.commands[0][0])
+                && call.form == .plain && call.isUnknown
+            guard let token = call.token, call.isNotDone || wasHopeless else { continue }
+            cases.add(Rule.refusalsHold.rawValue)
+            if seen.contains(token) { scene.fail(.refusalsHold, "\(call.text) took effect") }
+        }
+    }
+
+    /// Each acknowledged element was delivered or is still there, unless a pop's reply was lost.
+    private mutating func checkElements(_ group: KeyGroup) {
+        let pops = group.calls.filter { $0.commands[0][0].hasSuffix("POP") }
+        let found = Set(pops.flatMap { $0.end?.reply.strings ?? [] } + group.contents.joined())
+        var missing: [Call] = []
+        for push in group.calls where push.isAcknowledged {
+            guard let token = push.token else { continue }
+            if let reason = loss(of: push, in: group) {
+                excuse(.nothingLost, reason)
+                continue
+            }
+            cases.add(Rule.nothingLost.rawValue)
+            if !found.contains(token) { missing.append(push) }
+        }
+        let unknown = group.calls.count {
+            $0.isUnknown && $0.token == nil && !RedisModel.onlyReads($0)
+        }
+        if missing.count > unknown { scene.fail(.nothingLost, "\(missing[0].text) is lost") }
+    }
+
+    /// Nobody sees a part of a transaction, and in the end all of each acknowledged one is stored.
+    private mutating func checkPairs(_ group: KeyGroup) {
+        for call in group.calls where call.form == .script && !call.isNotDone {
+            let isWhole: Bool
+            if let token = call.token {
+                let count = group.contents.count { $0.contains(token) }
+                isWhole = count == 2 || count == 0 && call.isUnknown
+            } else {
+                guard case .array(let sizes) = call.end?.reply else { continue }
+                isWhole = sizes.first == sizes.last
+            }
+            cases.add(Rule.transactionsAtomic.rawValue)
+            guard !isWhole else { continue }
+            let isOpen =
+                (call.token == nil || call.isUnknown) && group.mode != .linearizable
+                && call.end?.ns ?? .max >= scene.health.healthyUntilNs
+            if let reason = loss(of: call.token == nil ? group.calls[0] : call, in: group) {
+                excuse(.transactionsAtomic, reason)
+            } else if isOpen {
+                excuse(.transactionsAtomic, .tornByFaults)
+            } else {
+                scene.fail(.transactionsAtomic, "\(call.text) shows a part of a transaction")
+            }
+        }
+    }
+
+    /// A key whose TTL was removed in time stays, and nobody is told that it has expired.
+    private mutating func checkLease(_ group: KeyGroup) {
+        guard group.calls.count > 2, case let renewal = group.calls[1], let end = renewal.end,
+            end.reply == .array([.integer(1), .ok])
+        else { return }
+        if let reason = loss(of: group.calls[0], in: group) {
+            return excuse(.renewedKeysStay, reason)
+        }
+        let elapsedMs = (end.ns - group.createdNs) / 1_000_000
+        let isEarly = elapsedMs + UInt64(scene.cluster.clockErrors.spreadMs) < Leases.lifeMs
+        // No key expires while a transaction holds it, but a fault can take an ordered key's lock.
+        guard isEarly || end.ns < horizon(of: group).ns else {
+            return excuse(.renewedKeysStay, .nearDeadline)
+        }
+        cases.add(Rule.renewedKeysStay.rawValue)
+        if group.contents != [["a", "b", "c"]] {
+            scene.fail(.renewedKeysStay, "\(renewal.text) has left \(group.contents)")
+        } else if isEarly, group.hasExpiredEvent {
+            scene.fail(.renewedKeysStay, "'expired' was published after \(renewal.text)")
+        }
+    }
+}

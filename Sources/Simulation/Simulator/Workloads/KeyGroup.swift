@@ -1,0 +1,38 @@
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Three keys that clients use together for a while, and all calls on them.
+final class KeyGroup {
+    /// Not database 0, whose keys other clients scan and other checkers count.
+    static let database = Database.allCases[1]
+    /// Each call with an unknown outcome doubles the search for an order.
+    private static let unknownMax = 8
+    private static let callsMax = 80
+
+    let feature: Feature
+    let mode: ConsistencyMode
+    let keys: [String]
+    let createdNs: UInt64
+    var calls: [Call] = []
+    /// What each key holds after all faults have ended and the replicas are equal.
+    var contents: [[String]] = []
+    /// Whether a subscriber was told that one of its keys has expired.
+    var hasExpiredEvent = false
+
+    init(_ feature: Feature, _ mode: ConsistencyMode, number: Int, createdNs: UInt64) {
+        (self.feature, self.mode, self.createdNs) = (feature, mode, createdNs)
+        // The keys of some groups share a slot.
+        let name = number % 4 == 0 ? "{\(number)}" : "\(number)"
+        keys = (0..<3).map { "\(Self.prefix(of: mode))\(name):\($0)" }
+    }
+
+    static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }
+
+    var objectKeys: [ObjectKey] { keys.map { ObjectKey(Array($0.utf8), in: Self.database) } }
+
+    /// Whether clients should move on to another group.
+    var isFull: Bool {
+        calls.count >= Self.callsMax || calls.count(where: \.isUnknown) >= Self.unknownMax
+    }
+}

@@ -1,0 +1,159 @@
+internal import MartletRESP
+
+/// What one Redis does with the requests of a `Feature`, written independently of the engine.
+struct RedisModel: Hashable {
+    private struct Element: Hashable {
+        var name: String
+        var value = ""
+        var expires = false
+    }
+
+    /// The elements of each key of a group. A string is one element.
+    private var keys = [[Element]](repeating: [], count: 3)
+
+    private subscript(key: String) -> [Element] {
+        get { keys[key.last?.wholeNumberValue ?? 0] }
+        set { keys[key.last?.wholeNumberValue ?? 0] = newValue }
+    }
+
+    private static let reads = [
+        "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
+        "ZCARD", "ZRANGE",
+    ]
+
+    static func onlyReads(_ call: Call) -> Bool {
+        call.commands.allSatisfy { reads.contains($0[0]) }
+    }
+
+    /// Runs a call. Returns whether it can have this reply; any will do for nil.
+    mutating func run(_ call: Call, reply: Reply?) -> Bool {
+        var expected: [Reply] = []
+        // The script that fails does so in its last command, after its write.
+        let fails = call.commands.map(\.first) == ["SET", "LPOP"]
+        for words in call.commands.dropLast(fails ? 1 : 0) {
+            expected.append(run(words.map { CommandScripts.resolve($0, expected) }))
+        }
+        guard let reply else { return true }
+        guard !fails else { return reply.isError }
+        var replies = [reply]
+        if call.commands.count > 1, case .array(let parts) = reply { replies = parts }
+        return zip(replies, call.commands).map { Self.normalized($0, of: $1[0]) } == expected
+    }
+
+    /// Removes what the server may choose: IDs, and the order of sets.
+    private static func normalized(_ reply: Reply, of command: String) -> Reply {
+        switch command {
+        case "XADD": .ok
+        case "SMEMBERS", "HVALS": list(reply.strings.sorted())
+        default: reply
+        }
+    }
+
+    private static func list(_ names: [String]) -> Reply { .array(names.map { .bulk($0) }) }
+
+    private static func count(_ count: Int) -> Reply { .integer(Int64(count)) }
+
+    private func first(of key: String) -> Reply { self[key].first.map { .bulk($0.name) } ?? .null }
+
+    private mutating func run(_ words: [String]) -> Reply {
+        guard words[0] != "INFO" else { return .ok }
+        let (key, old) = (words[1], first(of: words[1]))
+        switch words[0] {
+        case "GET": return old
+        case "MGET": return .array(words.dropFirst().map(first))
+        case "SET" where words.last == (old == .null ? "XX" : "NX"): return .null
+        case "SET", "GETSET":
+            self[key] = [Element(name: words[2], expires: words.contains("EX"))]
+            return words[0] == "SET" ? .ok : old
+        case "MSETNX" where old != .null || !self[words[3]].isEmpty: return .integer(0)
+        case "MSET", "MSETNX":
+            for index in [1, 3] { self[words[index]] = [Element(name: words[index + 1])] }
+            return words[0] == "MSET" ? .ok : .integer(1)
+        case "INCRBY", "DECRBY":
+            let amount = (Int64(words[2]) ?? 0) * (words[0] == "INCRBY" ? 1 : -1)
+            let sum = (Int64(old.summary) ?? 0) + amount
+            self[key] = [Element(name: "\(sum)")]
+            return .integer(sum)
+        case "GETDEL":
+            self[key] = []
+            return old
+        case "DEL":
+            return Self.count(words.dropFirst().count { !exchange(&self[$0], with: []).isEmpty })
+        case "PERSIST":
+            return .integer(old != .null && exchange(&self[key][0].expires, with: false) ? 1 : 0)
+        case "RENAME" where old == .null: return .error("ERR no such key")
+        case "RENAME":
+            self[words[2]] = exchange(&self[key], with: [])
+            return .ok
+        case "LLEN", "SCARD", "HLEN", "XLEN", "ZCARD": return Self.count(self[key].count)
+        case "LRANGE", "SMEMBERS", "ZRANGE": return Self.list(self[key].map(\.name))
+        default: return runOnSequence(words) ?? runOnMembers(words)
+        }
+    }
+
+    /// Lists, streams and sorted sets.
+    private mutating func runOnSequence(_ words: [String]) -> Reply? {
+        let (key, old) = (words[1], first(of: words[1]))
+        switch words[0] {
+        case "RPUSH":
+            self[key].append(Element(name: words[2]))
+            return Self.count(self[key].count)
+        case "LPOP", "BLPOP", "LMOVE", "BLMOVE":
+            guard old != .null else { return .null }
+            let element = self[key].removeFirst()
+            if words[0].hasSuffix("MOVE") { self[words[2]].append(element) }
+            return words[0] == "BLPOP" ? .array([.bulk(key), old]) : old
+        case "XADD":
+            self[key].append(Element(name: ""))
+            return .ok
+        case "XTRIM":
+            let excess = max(0, self[key].count - (Int(words[3]) ?? 0))
+            self[key].removeFirst(excess)
+            return Self.count(excess)
+        case "ZADD":
+            self[key].append(Element(name: words[3], value: words[2]))
+            self[key].sort { Int($0.value) ?? 0 < Int($1.value) ?? 0 }
+            return .integer(1)
+        case "ZPOPMIN":
+            guard old != .null else { return .array([]) }
+            return .array([old, .bulk(self[key].removeFirst().value)])
+        case "ZRANGESTORE":
+            self[key] = self[words[2]]
+            return Self.count(self[key].count)
+        default: return nil
+        }
+    }
+
+    /// Sets and hashes.
+    private mutating func runOnMembers(_ words: [String]) -> Reply {
+        let key = words[1]
+        let place = self[key].firstIndex { $0.name == words.last }
+        switch words[0] {
+        case "SADD": return insert(Element(name: words[2]), into: key)
+        case "HSET": return insert(Element(name: words[2], value: words[3]), into: key)
+        case "SREM", "HDEL", "SMOVE":
+            guard let place else { return .integer(0) }
+            let element = self[key].remove(at: place)
+            if words[0] == "SMOVE" { _ = insert(element, into: words[2]) }
+            return .integer(1)
+        case "SUNIONSTORE":
+            let members = words[2...].flatMap { self[$0] }
+            self[key] = []
+            for member in members { _ = insert(member, into: key) }
+            return Self.count(self[key].count)
+        case "HGET": return place.map { .bulk(self[key][$0].value) } ?? .null
+        case "HVALS": return Self.list(self[key].map(\.value).sorted())
+        case "HEXPIRE", "HPERSIST":
+            guard let place else { return .array([.integer(-2)]) }
+            let expired = exchange(&self[key][place].expires, with: words[0] == "HEXPIRE")
+            return .array([.integer(expired || words[0] == "HEXPIRE" ? 1 : -1)])
+        default: fatalError("the model does not know \(words[0])")
+        }
+    }
+
+    private mutating func insert(_ element: Element, into key: String) -> Reply {
+        let (count, others) = (self[key].count, self[key].filter { $0.name != element.name })
+        self[key] = (others + [element]).sorted { $0.name < $1.name }
+        return Self.count(self[key].count - count)
+    }
+}

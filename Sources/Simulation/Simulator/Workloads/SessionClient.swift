@@ -1,0 +1,87 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+
+/// A client that makes one `Call` at a time, and reconnects to any node.
+final class SessionClient {
+    private unowned let scene: Scene
+    private var cluster: Cluster { scene.cluster }
+    private var connection: ClientConnection?
+
+    init(_ scene: Scene) { self.scene = scene }
+
+    var isBusy: Bool { connection.map { !$0.isBroken && $0.openCount > 0 } ?? false }
+
+    /// Also in the middle of a call.
+    func disconnect() { connection.take()?.close() }
+
+    /// Returns whether it can make a call now.
+    func connect(_ random: inout SeededRandom) -> Bool {
+        guard connection?.isBroken ?? true else { return !isBusy }
+        guard let node = cluster.members.randomElement(using: &random) else { return false }
+        var wanted = ConsistencyOverride()
+        (wanted.quorums.r, wanted.quorums.w) = (.quorum, .quorum)
+        connection = cluster.connect(
+            to: node.index, loop: Int.random(in: 0..<6, using: &random), wanted, isObserved: false)
+        send([["SELECT", "\(KeyGroup.database)"]]) { [unowned self] in if $0 != .ok { disconnect() }
+        }
+        return false
+    }
+
+    func subscribe(to channel: String, _ receive: @escaping (String) -> Void) {
+        guard connection?.onMessage == nil else { return }
+        connection?.onMessage = { if let payload = $0.strings.last { receive(payload) } }
+        send([["SUBSCRIBE", channel]]) { _ in }
+    }
+
+    func make(_ call: Call, in group: KeyGroup) {
+        group.calls.append(call)
+        let end = { [unowned self] (reply: Reply) in
+            call.end = (cluster.timeNs, reply)
+            call.lackedSpace = lacksSpace(sinceNs: call.startNs)
+        }
+        // Only the first key is declared.
+        let (script, keys) = (Text.show(call.commands), ["1", call.commands[0][1]])
+        switch call.form {
+        case .plain: send(call.commands, end)
+        case .once:
+            let token = "\(group.keys[0]).\(group.calls.count)"
+            let untilMs = cluster.now(connection?.node ?? 1).wallMs + 10_000
+            send([["DCALL", "ONCE", token, "UNTIL", "\(untilMs)", "DO"] + call.commands[0]], end)
+        case .multi: send([["MULTI"]] + call.commands + [["EXEC"]], end)
+        case .watch: compareAndSet(call.commands, end)
+        case .script: send([["EVAL", script] + keys], end)
+        case .stored:
+            let sha = CommandScripts.sha(of: Array(script.utf8))
+            send([["EVALSHA", sha] + keys]) { [unowned self] reply in
+                guard reply.errorLine?.code == "NOSCRIPT" else { return end(reply) }
+                send([["SCRIPT", "LOAD", script], ["EVALSHA", sha] + keys], end)
+            }
+        }
+    }
+
+    /// If `EXEC` succeeds, the read and the block must have been one atomic step.
+    private func compareAndSet(_ commands: [[String]], _ end: @escaping (Reply) -> Void) {
+        send([["WATCH", commands[0][1]], commands[0]]) { [unowned self] value in
+            guard connection?.answered.contains(where: \.reply.isError) == false else {
+                return send([["UNWATCH"]]) { _ in end(.nullArray) }
+            }
+            send([["MULTI"]] + commands.dropFirst() + [["EXEC"]]) { reply in
+                guard case .array(let replies) = reply else { return end(reply) }
+                end(.array([value] + replies))
+            }
+        }
+    }
+
+    /// Whether a quorum has needed two nodes, and all knew that at most one had space.
+    private func lacksSpace(sinceNs: UInt64) -> Bool {
+        cluster.options.announcesSpace && min(cluster.options.n, cluster.options.nodes) > 1
+            && !scene.losses.mayHaveSingleCopies
+            && cluster.nodes.count { $0.fullSinceNs ?? .max >= sinceNs } < 2
+    }
+
+    private func send(_ commands: [[String]], _ done: @escaping (Reply) -> Void) {
+        if let connection { cluster.send(commands, on: connection, done: done) }
+    }
+}

@@ -1,0 +1,154 @@
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletSessions
+
+/// What a seed draws for the clients of sessions.
+struct SessionPlan {
+    var features: [Feature]
+    var modes: [ConsistencyMode]
+    var clients: Int
+
+    init(_ random: inout SeededRandom) {
+        features = Array(
+            Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 1...4, using: &random)))
+        modes = [.ordered] + [.available, .linearizable].filter { _ in random.oneIn(2) }
+        clients = Int.random(in: 3...6, using: &random)
+    }
+}
+
+/// Clients that use transactions, scripts, blocking commands and all types through the nodes'
+/// sessions, on keys of each consistency mode.
+final class SessionWorkloads {
+    /// How long a healthy cluster may take to change a mode, to end all calls, or to serve a key.
+    private static let waitMsMax: UInt64 = 60_000
+
+    private let scene: Scene
+    private var cluster: Cluster { scene.cluster }
+    private let plan: SessionPlan
+    private var random: SeededRandom
+    private let clients: [SessionClient]
+    private let leases: Leases?
+    private(set) var groups: [KeyGroup] = []
+    /// Few at a time, so that calls meet.
+    private var current: [KeyGroup?] = [nil, nil]
+    private var serial = 0
+
+    init(_ scene: Scene, _ plan: SessionPlan, seed: UInt64) {
+        (self.scene, self.plan, random) = (scene, plan, SeededRandom(seed: seed))
+        clients = (0..<plan.clients).map { _ in SessionClient(scene) }
+        leases = plan.features.contains(.leases) ? Leases(scene) : nil
+    }
+
+    /// Creates a keyspace for each mode other than the nodes' own.
+    func setUp() {
+        for mode in plan.modes where mode != cluster.options.mode {
+            let prefix = Array(KeyGroup.prefix(of: mode).utf8)
+            cluster.governance.propose(
+                .setKeyspace(prefix: prefix, Quorums(), mode: .mode(mode)), at: 1)
+            let isReady = wait {
+                cluster.members.flatMap { $0.process?.shards ?? [] }.allSatisfy {
+                    $0.topology.keyspaces[prefix] != nil && $0.topology.linearizable.change == nil
+                }
+            }
+            if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
+        }
+    }
+
+    /// - Parameter mayDisconnect: whether clients may leave in the middle of a call.
+    func step(mayDisconnect: Bool) {
+        var random = random
+        defer { self.random = random }
+        leases?.step(nowNs: cluster.timeNs, &random) { addGroup(.leases, &$0) }
+        for client in clients {
+            if client.isBusy ? mayDisconnect && random.oneIn(150) : random.oneIn(12) {
+                client.disconnect()
+            }
+            guard client.connect(&random), random.oneIn(2) else { continue }
+            let place = Int.random(in: current.indices, using: &random)
+            if current[place]?.isFull ?? true {
+                let feature = plan.features.filter { $0 != .leases }.randomElement(using: &random)
+                current[place] = feature.map { addGroup($0, &random) }
+            }
+            if let group = current[place] { client.make(drawCall(in: group, &random), in: group) }
+        }
+    }
+
+    private func addGroup(_ feature: Feature, _ random: inout SeededRandom) -> KeyGroup {
+        let number = 1000 * groups.count + Int.random(in: 0..<1000, using: &random)
+        let mode = plan.modes[Int.random(in: plan.modes.indices, using: &random)]
+        groups.append(KeyGroup(feature, mode, number: number, createdNs: cluster.timeNs))
+        return groups[groups.count - 1]
+    }
+
+    private func drawCall(in group: KeyGroup, _ random: inout SeededRandom) -> Call {
+        serial += 1
+        let request = group.feature.requests.randomElement(using: &random) ?? ""
+        var commands = Text.commands(in: request)
+        let form = Call.Form(rawValue: commands[0][0])
+        if form != nil { commands[0].removeFirst() }
+        let names = ["A", "B", "C", "X", "Y", "Z", "#", "%", "?"]
+        let values =
+            group.keys.shuffled(using: &random) + group.keys
+            + ["v\(serial)", "\(serial * 1009)", "\(Int.random(in: 1...3, using: &random))"]
+        return Call(
+            form ?? .plain,
+            commands.map {
+                $0.map { word in names.firstIndex(of: word).map { values[$0] } ?? word }
+            },
+            token: request.contains("#") ? "v\(serial)" : nil, startNs: cluster.timeNs)
+    }
+
+    /// After the faults: every call ends, and every transaction is finished or aborted.
+    func finish() {
+        let isIdle = wait {
+            leases?.listen(&random)
+            return !clients.contains(where: \.isBusy) && leases?.isBusy != true
+        }
+        guard isIdle else {
+            return scene.fail(.everybodyAnswered, "a session's call has not ended")
+        }
+        let isRecovered = wait {
+            cluster.members.compactMap(\.process).allSatisfy { process in
+                process.sessions.hosts.allSatisfy { !$0.desk.hasTransactions }
+                    && process.shards.allSatisfy { $0.plane.logStatistics.locks == 0 }
+            }
+        }
+        if !isRecovered { scene.fail(.comesToRest, "a transaction is not recovered") }
+    }
+
+    /// Reads every key, once the replicas are equal.
+    func readAll() {
+        for group in groups {
+            for key in group.keys.prefix(group.feature == .leases ? 1 : .max) {
+                var call: Call?
+                let isServed = wait(stepMs: 5) {
+                    if call?.isAcknowledged == true { return true }
+                    guard clients[0].connect(&random) else { return false }
+                    if call != nil { cluster.wait(ms: 200) }
+                    let read = Call(.plain, [group.feature.read(key)], startNs: cluster.timeNs)
+                    clients[0].make(read, in: group)
+                    call = read
+                    return false
+                }
+                guard isServed, let reply = call?.end?.reply else {
+                    let last = group.calls.last { $0.end != nil }
+                    return scene.fail(
+                        .everythingWorksAgain, "\(key) is not served: \(last?.text ?? "")")
+                }
+                group.contents.append(reply.strings)
+            }
+        }
+    }
+
+    private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {
+        let endNs = cluster.timeNs + Self.waitMsMax * 1_000_000
+        while !condition() {
+            guard cluster.timeNs < endNs, !cluster.isBroken else { return false }
+            cluster.wait(ms: stepMs)
+        }
+        return true
+    }
+}

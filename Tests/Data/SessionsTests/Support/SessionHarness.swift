@@ -1,0 +1,147 @@
+import MartletCommands
+import MartletEssentials
+import MartletJobs
+import MartletMembership
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import MartletScripting
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSessions
+
+/// The sessions of one loop over memory streams, with the test in the role of the data plane.
+///
+/// No timer fires, and the clock stands still.
+final class SessionHarness: ClientHost {
+    struct Client {
+        let stream: MemoryStream
+        let session: ClientSession
+    }
+
+    static func run(_ body: (SessionHarness) throws -> Void) throws {
+        let harness = SessionHarness()
+        defer { harness.stop() }
+        try body(harness)
+    }
+
+    private let loop = StoppedLoop()
+    private let services = SessionServices()
+    private var clients: [Client] = []
+    private var requests: [Request] = []
+    /// What blocked clients have told the data plane.
+    private(set) var waitRequests: [WaitRequest] = []
+    var isStorageBehind = false
+    private(set) lazy var desk = ClientDesk(
+        index: 0, loop: loop, node: services, host: self,
+        interpreter: ScriptEngine(), settings: SessionSettings(),
+        rules: ConsistencyRules(
+            settings: Consistency(r: 1, w: 1, timeoutMs: 1000), topology: topology),
+        start: .init(at: loop.now, wasUnclean: false), random: SeededRandom(seed: 1))
+
+    private init() {
+        var settings = SessionSettings()
+        settings.consistencyMode = .available
+        desk.configure(settings)
+    }
+
+    private func stop() {
+        desk.sessions.closeAll()
+        settle()
+    }
+
+    func connect() -> Client {
+        let stream = MemoryStream()
+        let client = Client(stream: stream, session: desk.accept(stream))
+        clients.append(client)
+        return client
+    }
+
+    func send(_ commands: [String], from client: Client) {
+        client.stream.send(commands)
+        settle()
+    }
+
+    /// The keys of the requests that are not answered yet, oldest first.
+    var requestedKeys: [String] { requests.map { String(decoding: $0.key.bytes, as: UTF8.self) } }
+
+    /// Answers the oldest request for `key`.
+    func answer(_ key: String, _ reply: Reply) throws {
+        let index = try #require(requestedKeys.firstIndex(of: key))
+        guard case .client(let number) = requests.remove(at: index).origin else {
+            Issue.record("a session's request does not name its client")
+            return
+        }
+        desk.sessions.complete(number, reply)
+        settle()
+    }
+
+    /// The oldest request that is not answered yet, as a command.
+    var nextCommand: String? {
+        requests.first.map { request in
+            KeyRequest(key: request.key.bytes, operation: request.operation).arguments
+                .map { String(decoding: $0, as: UTF8.self) }.joined(separator: " ")
+        }
+    }
+
+    /// Sends a notice to the client that has joined the key's line last.
+    func notify(_ kind: WaitNotice.Kind, _ key: String) throws {
+        let request = try #require(waitRequests.last { $0.key.bytes == Array(key.utf8) })
+        desk.notify(WaitNotice(kind: kind, waiter: request.waiter, key: request.key))
+        settle()
+    }
+
+    /// Runs passes of the loop until nothing is left to do.
+    func settle() {
+        var hasWorked = true
+        while hasWorked {
+            hasWorked = false
+            for client in clients where client.stream.poll(client.session) { hasWorked = true }
+            for work in services.takePosted() {
+                work(desk)
+                hasWorked = true
+            }
+            desk.turns.endPass { _ in 0 }
+            desk.sessions.flush(desk.turns)
+            // A flush may resume reading, close a stream or post work.
+            for client in clients where client.stream.poll(client.session) { hasWorked = true }
+            hasWorked = hasWorked || desk.sessions.hasMore || services.hasPosted
+        }
+    }
+
+    // MARK: ClientHost
+
+    let number = NodeNumber(rawValue: 1)
+    let topology = Topology.founded(
+        by: MemberDescription(
+            id: UniqueID(high: 0, low: 1),
+            addresses: MemberAddresses(peer: "a:1", client: "b:1", admin: "c:1"), zone: "z",
+            weight: 100),
+        clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64, featureLevel: .highest)
+    let isEpochConfirmed = true
+    let clockDefect: String? = nil
+    var now: Now { loop.now }
+
+    func canReach(_ node: NodeNumber) -> Bool { true }
+    func letsClientGoOn() -> Bool { !isStorageBehind }
+    func submit(_ request: consuming Request) { requests.append(request) }
+    func submit(_ request: WaitRequest) { waitRequests.append(request) }
+    func apply(_ event: consuming ShardEvent) {}
+    func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) { done(.unreadable) }
+    func countHeld(_ done: @escaping (KeyCount) -> Void) { done(.none) }
+    func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { false }
+    func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void) { done(HotKeys(adding: []), 1) }
+    func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void) { done(.simple("report")) }
+    func record(_ event: SessionEvent, of session: ClientSession) {}
+    func noteForeground(ns: UInt64) {}
+
+    func run(_ command: CommandID, _ arguments: [[UInt8]], for session: ClientSession) {
+        session.answer(.ok)
+    }
+
+    func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void) {
+        done("the harness has no control plane")
+    }
+}
