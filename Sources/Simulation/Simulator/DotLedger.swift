@@ -52,6 +52,12 @@ struct DotLedger {
     }
 
     private var flushStamps: [UInt64] = []
+    /// At index i, the first and last time that a prunable context of the key had more than i
+    /// actors. Looked up and never iterated.
+    private var actorPeriodsNs: [ObjectKey: [ClosedRange<UInt64>]] = [:]
+    /// The most actors that any prunable context has had.
+    private(set) var actorCountPeak = 0
+    private var hasStagedKeys = false
 
     /// One event at `node` has led to these stores, in this order; `writes` of them are writes of
     /// its own, the others merges of what others wrote.
@@ -63,7 +69,14 @@ struct DotLedger {
     ) {
         var found = 0
         var returned = 0
+        var staged = 0
         for (key, object) in stores {
+            noteActors(key, object, atNs: origin.timeNs)
+            if key.mayBeStaged {
+                staged += 1
+                noteStaged(key, object, by: node, origin)
+                continue
+            }
             for dot in newDots(of: node, in: object, key) {
                 found += 1
                 if hasCutRemoval(key, node), !object.entries.contains(where: { $0.dot == dot }) {
@@ -82,7 +95,10 @@ struct DotLedger {
         if found < writes {
             for store in full { cutRemovals.insert(Writer(key: store.key, node: node)) }
         }
-        if found - returned > writes || found + full.count < writes {
+        // A commit counts as one write, but brings any number of new dots, and stores nothing if
+        // its record is here already.
+        let expected = hasStagedKeys ? min(writes - staged, stores.count - staged) : writes
+        if found - returned > writes || found + full.count < expected {
             let keys = stores.map { Text.show($0.key.bytes) }
             violations.append("node \(node) made \(writes) writes, \(found) dots: \(keys)")
         }
@@ -93,9 +109,43 @@ struct DotLedger {
     mutating func noteHint(
         _ key: ObjectKey, _ object: Object, by node: NodeNumber, _ origin: Origin
     ) {
+        noteActors(key, object, atNs: origin.timeNs)
+        guard !key.mayBeStaged else { return noteStaged(key, object, by: node, origin) }
         for dot in newDots(of: node, in: object, key) {
             noteWrite(key, dot, object, origin)
             facts[Event(key: key, dot: dot)]?.beside = object.entries.map(\.dot)
+        }
+        noteStore(key, object)
+    }
+
+    /// The first and last time that a prunable context of the key had at least `count` actors.
+    func periodNs(of key: ObjectKey, withActors count: Int) -> ClosedRange<UInt64>? {
+        count > actorCountPeak ? nil : actorPeriodsNs[key]?.dropFirst(count - 1).first
+    }
+
+    private mutating func noteActors(_ key: ObjectKey, _ object: Object, atNs timeNs: UInt64) {
+        let count = object.prunableActorCount
+        actorCountPeak = max(actorCountPeak, count)
+        var periods = actorPeriodsNs.removeValue(forKey: key) ?? []
+        while periods.count < count { periods.append(timeNs...timeNs) }
+        for index in 0..<count {
+            periods[index] = periods[index].lowerBound...max(periods[index].upperBound, timeNs)
+        }
+        actorPeriodsNs[key] = periods
+    }
+
+    /// Any node may be the first to store a staged write, even after it was superseded or has
+    /// expired. So the first value and timestamp seen for a dot are the ones that it must keep.
+    private mutating func noteStaged(
+        _ key: ObjectKey, _ object: Object, by node: NodeNumber, _ origin: Origin
+    ) {
+        hasStagedKeys = true
+        for dot in newDots(of: node, in: object, key) { noteWrite(key, dot, object, origin) }
+        for entry in object.entries {
+            if !isMade(key, entry.dot) { noteWrite(key, entry.dot, object, origin) }
+            let event = Event(key: key, dot: entry.dot)
+            if facts[event]?.stamp == nil { facts[event]?.stamp = entry.stamp }
+            if facts[event]?.value == nil { facts[event]?.value = Self.value(entry) }
         }
         noteStore(key, object)
     }
@@ -181,4 +231,15 @@ struct DotLedger {
         if case .register(let bytes) = entry.content { return bytes }
         return nil
     }
+}
+
+extension ObjectKey {
+    /// Whether transactions or partition logs may write the key. A simulation keeps them out of
+    /// database 0, and its `History` has only that database.
+    var mayBeStaged: Bool { database != .zero }
+}
+
+extension Object {
+    /// Zero for a key that has held a collection, whose context is never pruned.
+    var prunableActorCount: Int { needsCollections ? 0 : context.actorCount }
 }

@@ -26,13 +26,13 @@ final class AcknowledgementChecker: Checker {
         }
         // What a context that was cut has forgotten, or a disk has lost, cannot be counted.
         guard !dots.contains(where: { scene.isCut($0, of: operation.key) }) else {
-            return scene.excuse(self, "contexts are cut")
+            return scene.excuse(self, .dotPruned)
         }
         guard scene.damage.nodeCount(operation.key, sinceNs: operation.startedNs) == 0 else {
-            return scene.excuse(self, "a disk lost it meanwhile")
+            return scene.excuse(self, .copyLost)
         }
         guard scene.flushes.fate(of: operation) == .kept else {
-            return scene.excuse(self, "flushed meanwhile")
+            return scene.excuse(self, .flushed)
         }
         cases += 1
         // What was begun by one topology may be answered when others are in force.
@@ -49,7 +49,7 @@ final class AcknowledgementChecker: Checker {
             if hasLostReplica,
                 scene.fallbacks.contains(operation.key, from: operation.startedNs, to: .max)
             {
-                return scene.excuse(self, "a hint for a lost member was one of the copies")
+                return scene.excuse(self, .hintTargetLost)
             }
         }
         if let lack { scene.fail(self, "\(operation.text) \(lack)") }

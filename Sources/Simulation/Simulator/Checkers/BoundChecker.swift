@@ -23,8 +23,7 @@ final class BoundChecker: Checker {
                 check("parked", shard.plane.parkedCount, options.parkedMax, node, scene)
                 // What is not written yet cannot be evicted.
                 guard !node.isDiskHeld, cacheBytesMax >= Self.cacheBytesRelevant else {
-                    let reason = node.isDiskHeld ? "what is not written" : "small caches"
-                    scene.excuse(self, reason)
+                    scene.excuse(self, .cachePinned)
                     continue
                 }
                 check("cache", shard.plane.cacheBytes, 2 * cacheBytesMax, node, scene)

@@ -17,10 +17,6 @@ final class CausalityChecker: Checker {
     private var displaced: [ObjectKey: Set<Dot>] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
-        guard !scene.mayPrune else {
-            if case .stored = observation { scene.excuse(self, "contexts are cut") }
-            return
-        }
         switch observation {
         case .stored(let node, let key, let object):
             noteExpiry(in: object, key, nowMs: scene.cluster.now(node).wallMs)
@@ -47,7 +43,7 @@ final class CausalityChecker: Checker {
 
     private func checkPairs(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         guard object.entries.count > 1 else { return }
-        if object.entries.count > Self.siblingsMax { scene.excuse(self, "many siblings") }
+        if object.entries.count > Self.siblingsMax { scene.excuse(self, .tooManyWrites) }
         let registers = object.entries.filter(\.isRegister).prefix(Self.siblingsMax)
         for one in registers {
             for other in registers where other.dot != one.dot {
@@ -55,8 +51,15 @@ final class CausalityChecker: Checker {
                 guard scene.hasSeen(one.dot, other.dot, of: key) == true else { continue }
                 // It takes from hints only what is newer than the watermark, and serves nothing.
                 guard !scene.isUnverified(key, on: node) else {
-                    return scene.excuse(self, "unverified")
+                    return scene.excuse(self, .unverifiedReplica)
                 }
+                if scene.excuses(self, .contextPruned, if: scene.mayBePruned(key, storing: object))
+                {
+                    continue
+                }
+                // A write of a log has seen all earlier ones, wherever it is stored first.
+                let areLogged = one.dot.actor == .log && other.dot.actor == .log
+                if scene.excuses(self, .stagedWrite, if: key.mayBeStaged && !areLogged) { continue }
                 let name = scene.cluster[node].name
                 let text = "stores \(other.dot) beside \(one.dot), which has seen it"
                 scene.fail(self, "\(Text.show(key.bytes)): \(name) \(text)")
@@ -68,20 +71,21 @@ final class CausalityChecker: Checker {
         let known = scene.madeSinceFlush(of: key).filter { object.context.contains($0) }
         for dot in known where !object.entries.contains(where: { $0.dot == dot }) {
             guard scene.cluster.ledger.fact(key, dot)?.value != nil else {
-                scene.excuse(self, "no value to know the write by")
+                scene.excuse(self, .ambiguousWrite)
                 continue
             }
             if scene.cluster.graves[key]?.context.contains(dot) ?? false {
-                scene.excuse(self, "purged")
+                scene.excuse(self, .removedWithoutWrite)
                 continue
             }
             if displaced[key]?.contains(dot) ?? false {
-                scene.excuse(self, "expired beside increments")
+                scene.excuse(self, .removedWithoutWrite)
                 continue
             }
             cases += 1
             let others = known.filter { $0 != dot }
             if others.allSatisfy({ scene.hasSeen($0, dot, of: key) == false }) {
+                if scene.excuses(self, .dotPruned, if: scene.mayBePruned(key)) { continue }
                 scene.fail(self, "\(Text.show(key.bytes)): \(dot) is gone, and nobody had seen it")
             }
         }

@@ -75,9 +75,15 @@ final class Scene {
 
     func spoil(_ key: [UInt8]) { spoilt.insert(key) }
 
-    /// A checker looks away.
-    func excuse(_ checker: any Checker, _ reason: String) {
-        shares.noteExcuse(reason, of: checker)
+    /// Counts results that a checker does not judge.
+    func excuse(_ checker: any Checker, _ excuse: Excuse, count: Int = 1) {
+        shares.noteExcuse(excuse, checker.rule, count: count)
+    }
+
+    /// Counts the excuse if it applies, and returns whether it does.
+    func excuses(_ checker: any Checker, _ reason: Excuse, if applies: Bool) -> Bool {
+        if applies { excuse(checker, reason) }
+        return applies
     }
 
     /// The nodes that should hold a key.

@@ -12,10 +12,6 @@ struct CheckerCoverage {
         judgements.add(rule)
     }
 
-    mutating func noteExcuse(_ reason: String, of checker: any Checker) {
-        excuses.add("\(checker.name): \(reason)")
-    }
-
     mutating func noteExcuse(_ excuse: Excuse, _ rule: Rule, count: Int) {
         if count > 0 { excuses.add("\(rule.rawValue): \(excuse.rawValue)", count) }
     }

@@ -36,15 +36,17 @@ final class ClockChecker: Checker {
     private func check(_ scene: Scene) {
         let cluster = scene.cluster
         wereMostWrong = wereMostWrong || areMostWrong(cluster)
-        guard !wereMostWrong else { return scene.excuse(self, "most clocks were wrong") }
+        guard !wereMostWrong else { return scene.excuse(self, .wrongClocks) }
         // One or two may have gone by a clock that is wrong by less than the bound.
         guard cluster.options.nodes > 2 || cluster.nodes.count == cluster.options.nodes else {
-            return scene.excuse(self, "a small cluster has grown")
+            return scene.excuse(self, .wrongClocks)
         }
         let errors = cluster.nodes.filter { node in
             let resumedNs = resumesNs[node.index] ?? 0
-            return !node.isPaused && !node.isStalled
+            let isSteady =
+                !node.isPaused && !node.isStalled
                 && (resumedNs == 0 || cluster.timeNs > resumedNs + Self.resumedNsMin)
+            return !scene.excuses(self, .nodeStalled, if: !isSteady)
         }.compactMap { cluster.clockErrorMs($0.index) }
         guard errors.count > 1, let least = errors.min(), let most = errors.max() else { return }
         cases += 1

@@ -83,8 +83,13 @@ final class CollectionChecker: Checker {
             guard !element.elementsEqual(CollectionClients.counter.utf8) else { continue }
             scene.fail(self, "\(source()) has \(Text.show(element)), which nobody added")
         }
-        // A flush has commands that are in flight start again.
-        if scene.flushes.isEmpty, Set(elements).count < elements.count {
+        var seen: Set<[UInt8]> = []
+        for element in elements where !seen.insert(element).inserted {
+            // A flush has commands that are in flight start again.
+            let mayBeRepeated = commands.adds.contains {
+                $0.element == element && scene.flushes.fate(of: $0.operation) != .kept
+            }
+            if scene.excuses(self, .flushed, if: mayBeRepeated) { continue }
             scene.fail(self, "\(source()) has an element twice")
         }
     }
@@ -102,6 +107,7 @@ final class CollectionChecker: Checker {
             scene.shares.noteJudged(add.number, by: name)
             if !isPresent(element) { lost.append(add) }
         }
+        scene.excuse(self, .unknownOutcome, count: min(lost.count, commands.unknownPops))
         guard lost.count > commands.unknownPops, let add = lost.last else { return }
         scene.fail(self, "\(add.text) was acknowledged and is lost; \(lost.count) in all")
     }
@@ -142,10 +148,11 @@ final class CollectionChecker: Checker {
             increments.note(operation, amountAt: place, scene)
         }
         guard !increments.isEmpty else { return }
-        guard scene.damage.nodeCount(key) == 0 else {
-            return scene.excuse(self, "a disk lost some")
+        guard !scene.hasLostAcknowledgedCopy(of: key) else {
+            return scene.excuse(self, .copyLost)
         }
         cases += 1
+        if !increments.isExact { scene.excuse(self, .tooManyWrites) }
         let counter = Array(CollectionClients.counter.utf8)
         var sum: Int? = 0
         if case .hash(let fields) = value, let field = fields.first(where: { $0.name == counter }) {
@@ -161,11 +168,11 @@ final class CollectionChecker: Checker {
 
     private func isJudged(_ write: History.Operation, _ scene: Scene) -> Bool {
         guard scene.flushes.fate(of: write) == .kept else {
-            scene.excuse(self, "flushed meanwhile")
+            scene.excuse(self, .flushed)
             return false
         }
         guard scene.damage.nodeCount(write.key, sinceNs: write.startedNs) == 0 else {
-            scene.excuse(self, "a disk lost some")
+            scene.excuse(self, .copyLost)
             return false
         }
         return true

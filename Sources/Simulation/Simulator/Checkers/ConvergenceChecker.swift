@@ -17,12 +17,33 @@ final class ConvergenceChecker: Checker {
         // write.
         let keys = scene.history.keys.filter { !scene.isCut($0) }
         for key in keys { check(key, scene) }
-        let cut = Set(scene.history.keys).subtracting(keys)
-        for _ in 0..<cut.count { scene.excuse(self, "contexts are cut") }
+        var excused = Set(scene.history.keys).subtracting(keys)
+        scene.excuse(self, .contextPruned, count: excused.count)
+        for key in scene.cluster.members.flatMap(\.disk.keys) where key.mayBeStaged {
+            guard let excuse = excuse(forUnread: key, scene), excused.insert(key).inserted else {
+                continue
+            }
+            scene.excuse(self, excuse)
+        }
         let counts = scene.cluster.counts
         for count in counts.levels {
-            checkDigests(count, scene) { !cut.contains($0) && counts.count(of: $0.bytes) == count }
+            checkDigests(count, scene) {
+                !excused.contains($0) && counts.count(of: $0.bytes) == count
+            }
         }
+    }
+
+    /// The final reads at `ALL` repair only the keys of the history.
+    private func excuse(forUnread key: ObjectKey, _ scene: Scene) -> Excuse? {
+        let replicas = scene.replicas(of: key)
+        guard Set(replicas.map { scene.cluster.lastingRecord(key, on: $0) }).count > 1 else {
+            return nil
+        }
+        if scene.isCut(key) { return .contextPruned }
+        if replicas.contains(where: { scene.damage.isCorrupted(key, on: $0) }) {
+            return .corruptCopy
+        }
+        return scene.cluster.options.comparesTrees ? nil : .notRepaired
     }
 
     private func check(_ key: ObjectKey, _ scene: Scene) {

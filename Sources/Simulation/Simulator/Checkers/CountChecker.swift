@@ -1,7 +1,8 @@
+internal import MartletPlacement
 internal import MartletObjects
 internal import MartletRecords
 
-/// Where all is well and nobody writes, DBSIZE is the number of keys that have a value.
+/// Where all is well and nobody writes, DBSIZE is the number of live keys in database 0.
 final class CountChecker: Checker {
     let rule = Rule.keysCounted
     private(set) var cases = 0
@@ -10,11 +11,13 @@ final class CountChecker: Checker {
         guard case .counted(let count) = observation else { return }
         let cluster = scene.cluster
         guard !cluster.members.contains(where: { scene.damage.hasCorruption(on: $0.index) }) else {
-            return scene.excuse(self, "a disk lost some")
+            return scene.excuse(self, .corruptCount)
         }
         let lifetimes = cluster.members.flatMap { node in
-            node.disk.keys.filter { cluster.replicas(of: $0).first == node.index }
-                .compactMap { cluster.held($0, by: node.index)?.lifetime }
+            node.disk.keys.filter {
+                $0.database == .zero && cluster.replicas(of: $0).first == node.index
+            }
+            .compactMap { cluster.held($0, by: node.index)?.lifetime }
         }
         // Deadlines are tallied roughly.
         let possible = lifetimes.count { $0 == .unlimited }...lifetimes.count { $0 != .over }

@@ -19,11 +19,11 @@ final class CounterChecker: Checker {
             increments.note(operation, amountAt: 2, scene)
         }
         // An increment that damage took away was not lost by anybody's mistake.
-        guard scene.damage.nodeCount(key) == 0 else {
-            return scene.excuse(self, "a disk lost some")
+        guard !scene.hasLostAcknowledgedCopy(of: key) else {
+            return scene.excuse(self, .copyLost)
         }
         cases += 1
-        if !increments.isExact { scene.excuse(self, "many unknown increments") }
+        if !increments.isExact { scene.excuse(self, .tooManyWrites) }
         let value = scene.cluster.settled(key)?.visible(nowMs: 0)?.bytes ?? Array("0".utf8)
         let sum = Int(String(decoding: value, as: UTF8.self)) ?? -1
         guard !increments.mayAddUp(to: sum) else { return }

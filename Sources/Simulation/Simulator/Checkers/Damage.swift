@@ -99,6 +99,18 @@ struct Damage {
 }
 
 extension Scene {
+    /// Whether a disk has lost a state of the key that it may have acknowledged.
+    func hasLostAcknowledgedCopy(of key: ObjectKey) -> Bool {
+        damage.nodeCount(key, durableOnly: cluster.options.acknowledgesDurable) > 0
+    }
+
+    /// Whether a replica may lack the write because of its disk. An earlier power loss cannot be
+    /// the cause, but earlier corruption or a restore can.
+    func mayHaveLostCopy(of write: History.Operation) -> Bool {
+        damage.nodeCount(write.key, sinceNs: write.startedNs) > 0
+            || damage.nodeCount(write.key, durableOnly: true) > 0
+    }
+
     /// A disk has just lost a state of the key.
     func noteDamage(of key: ObjectKey, on node: Int, _ cause: Damage.Cause) {
         damage.note(key, node: node, cause, atNs: cluster.timeNs)

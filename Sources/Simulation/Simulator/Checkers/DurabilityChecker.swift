@@ -5,16 +5,14 @@ internal import MartletObjects
 
 /// No acknowledged write is lost: in the end it is there, or something that has seen it.
 ///
-/// The only excuse is damage: as many disks have lost it as the client had asked for, and not one
-/// fewer.
+/// A missing write is excused if as many disks have lost it as the client had asked for, or if its
+/// key's context can have been pruned since it began.
 final class DurabilityChecker: Checker {
     let rule = Rule.nothingLost
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {
-        // A context that was cut has forgotten writes, and says nothing of them.
         guard case .healed = observation else { return }
-        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
         for key in scene.history.keys {
             let object = scene.cluster.settled(key) ?? Object()
             for operation in scene.history.operations(on: key)
@@ -22,17 +20,17 @@ final class DurabilityChecker: Checker {
                 guard let value = operation.value else { continue }
                 let fate = scene.flushes.fate(of: operation)
                 guard fate == .kept else {
-                    if fate == .open { scene.excuse(self, "flushed meanwhile") }
+                    if fate == .open { scene.excuse(self, .flushed) }
                     continue
                 }
-                guard !isExcused(operation, scene) else {
-                    scene.excuse(self, "as many disks lost it as were asked for")
-                    continue
-                }
-                scene.shares.noteJudged(operation.number, by: name)
                 let dots = scene.cluster.ledger.dots(of: value, key)
+                let isMissing = !dots.contains { object.context.contains($0) }
+                let mayBePruned = scene.mayBePruned(key, sinceNs: operation.startedNs)
+                if scene.excuses(self, .copiesLost, if: isExcused(operation, scene)) { continue }
+                if scene.excuses(self, .dotPruned, if: isMissing && mayBePruned) { continue }
+                scene.shares.noteJudged(operation.number, by: name)
                 cases += 1
-                if !dots.contains(where: { object.context.contains($0) }) {
+                if isMissing {
                     scene.fail(self, "\(operation.text) was acknowledged and is lost")
                 }
             }

@@ -8,6 +8,41 @@ enum Excuse: String, CaseIterable {
     case nearDeadline = "close to the deadline"
     case tornByFaults = "transaction interrupted by several faults"
     case searchTooLong = "too many orders to search"
+    case contextPruned = "causal context pruned"
+    case corruptCopy = "corrupt copy"
+    case corruptCount = "count with corrupt blocks"
+    case unverifiedReplica = "unverified replica"
+    case onlyReplicaRestored = "only replica restored"
+    case hintTargetLost = "hint for a lost member"
+    case weakQuorum = "quorums need not overlap"
+    case minorityRead = "read below a majority"
+    case replicationFactorChanged = "replication factor changed"
+    case failedWriteDuringMove = "failed write during a move"
+    case siblingRevealed = "deletion revealed a sibling"
+    case unknownOutcome = "unknown outcome"
+
+    // Limits of the checkers.
+    case copyLost = "a copy lost"
+    case dotPruned = "dot possibly pruned"
+    case tokenTruncated = "context token truncated"
+    case ambiguousWrite = "write not identified by its value"
+    case stagedWrite = "write possibly staged"
+    case removedWithoutWrite = "expired or purged"
+    case tooManyWrites = "too many writes to compare"
+    case notModeled = "command not modeled"
+    case orderUndecided = "order of plain commands undecided"
+    case presenceUnknown = "presence during a scan unknown"
+    case partitionMoved = "partition moved"
+    case partitionReceived = "partition received"
+    case hintNotStored = "exit before hints were stored"
+    case notRepaired = "neither read nor compared"
+    case staleTree = "Merkle tree of a corrupt record"
+    case wrongClocks = "no majority of correct clocks"
+    case futureTimestamp = "timestamp from the future"
+    case nodeStalled = "node or disk stalled"
+    case cachePinned = "cache entries pinned"
+
+    private static let limits = "internals/excuses.md"
 
     /// The page and the words of the manual that allow it.
     var source: (page: String, quote: String) {
@@ -25,6 +60,119 @@ enum Excuse: String, CaseIterable {
             ("consistency.md", "Each node decides on expiry by its own copy of the cluster clock")
         case .tornByFaults: ("transactions.md", "until then clients can see a part of it")
         case .searchTooLong: ("internals/testing.md", "The search gives up after 500,000 states.")
+        case .contextPruned:
+            (
+                "internals/replication.md",
+                "Pruning can revive a superseded sibling but never loses a value."
+            )
+        case .corruptCopy:
+            (
+                "consistency.md",
+                "A copy that cannot be read, or fails its checksum, counts as a replica that did "
+                    + "not answer."
+            )
+        case .corruptCount:
+            ("consistency.md", "A member with corrupt blocks can miscount until it is repaired.")
+        case .unverifiedReplica:
+            (
+                "consistency.md",
+                "Until then it answers no reads, coordinates nothing and takes no part in "
+                    + "tombstone GC."
+            )
+        case .onlyReplicaRestored:
+            (
+                "consistency.md",
+                "Restoring the only replica of a key undoes its later writes and deletions."
+            )
+        case .hintTargetLost:
+            ("consistency.md", "It then has fewer than w copies until the partition is rebuilt.")
+        case .weakQuorum:
+            (
+                "consistency.md",
+                "So while primaries are down, reads see every write only if `pr` + `pw` > n."
+            )
+        case .minorityRead:
+            (
+                "consistency.md",
+                "At r ≤ n/2, one read can see an unacknowledged write and the next miss it."
+            )
+        case .replicationFactorChanged:
+            ("consistency.md", "Numbers do not follow n, so raise them first")
+        case .failedWriteDuringMove:
+            (
+                "consistency.md",
+                "A read can then show it and the next miss it, until hinted handoff or anti-"
+                    + "entropy has spread it."
+            )
+        case .siblingRevealed:
+            (
+                "consistency.md",
+                "A `DEL` that races with both may see and remove only the one that `GET` shows, "
+                    + "and the other then appears."
+            )
+        case .unknownOutcome: ("commands.md", "may have taken effect, or may still")
+        case .copyLost:
+            (
+                Self.limits,
+                "A check that relies on every copy does not apply once a disk has lost one."
+            )
+        case .dotPruned:
+            (Self.limits, "A pruned context does not show whether a write was superseded or lost.")
+        case .tokenTruncated:
+            (
+                Self.limits,
+                "A truncated token can name a write without the values that it superseded."
+            )
+        case .ambiguousWrite:
+            (
+                Self.limits,
+                "The checkers identify a write by its value, which must exist and be unique."
+            )
+        case .stagedWrite:
+            (Self.limits, "The ledger sees a staged write when it is merged, not when it is made.")
+        case .removedWithoutWrite:
+            (
+                Self.limits,
+                "Expiry and tombstone GC remove a value without a write that supersedes it."
+            )
+        case .tooManyWrites:
+            (Self.limits, "Exact checks stop at 16 siblings, 16 unknown increments and 32 writes.")
+        case .notModeled:
+            (
+                Self.limits,
+                "The string model omits some commands, and ranges and bits at weak quorums."
+            )
+        case .orderUndecided:
+            (Self.limits, "The search for an order of plain commands has a bounded width.")
+        case .presenceUnknown:
+            (Self.limits, "A scan may return or omit a key whose presence the history leaves open.")
+        case .partitionMoved:
+            (
+                Self.limits,
+                "The checker does not know which replica set a refusal counted during a move."
+            )
+        case .partitionReceived:
+            (
+                Self.limits,
+                "A node that receives a partition can meet its own dots from an earlier time."
+            )
+        case .hintNotStored:
+            (Self.limits, "A coordinator that exits can forget which replicas missed a write.")
+        case .notRepaired:
+            (Self.limits, "Without anti-entropy, only keys that are read at `ALL` must converge.")
+        case .staleTree:
+            (Self.limits, "A Merkle tree includes a corrupt record until the node reads it.")
+        case .wrongClocks:
+            (
+                Self.limits,
+                "Without a majority of correct clocks, no bound on disagreement is checked."
+            )
+        case .futureTimestamp:
+            (Self.limits, "A timestamp beyond the drift bound is replaced, so it orders nothing.")
+        case .nodeStalled:
+            (Self.limits, "Time limits do not apply to a node that is paused or has a slow disk.")
+        case .cachePinned:
+            (Self.limits, "Entries that are in use or not yet written cannot be evicted.")
         }
     }
 }

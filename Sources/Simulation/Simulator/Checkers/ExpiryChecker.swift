@@ -24,7 +24,7 @@ final class ExpiryChecker: Checker {
             }
         }
         guard latestNs > 0, read.startedNs > latestNs + UInt64(patienceMs) * 1_000_000 else {
-            return scene.excuse(self, "not expired by every clock")
+            return scene.excuse(self, .nearDeadline)
         }
         cases += 1
         if case .bulk(let value) = reply {

@@ -1,3 +1,4 @@
+internal import MartletPlacement
 internal import MartletCausality
 internal import MartletEngine
 internal import MartletMembership
@@ -103,7 +104,9 @@ final class FlushChecker: Checker {
     private func wasAcknowledged(
         _ value: [UInt8], _ key: ObjectKey, beforeNs timeNs: UInt64, _ scene: Scene
     ) -> Bool {
-        guard let writer = scene.history.writer(of: value), writer.isAcknowledged else {
+        guard key.database == .zero, let writer = scene.history.writer(of: value),
+            writer.isAcknowledged
+        else {
             return false
         }
         // Other commands, such as RESTORE and BITFIELD, can write the same bytes anew.
@@ -172,7 +175,7 @@ final class FlushChecker: Checker {
             guard let value = write.value else { continue }
             let dots = scene.cluster.ledger.dots(of: value, key)
             switch scene.flushes.fate(of: write) {
-            case .open: scene.excuse(self, "flushed meanwhile")
+            case .open: scene.excuse(self, .flushed)
             case .flushed:
                 cases += 1
                 scene.shares.noteJudged(write.number, by: name)
@@ -190,8 +193,11 @@ final class FlushChecker: Checker {
     private func checkKept(
         _ write: History.Operation, _ dots: [Dot], _ object: Object, _ scene: Scene
     ) {
-        guard !scene.mayPrune, scene.damage.nodeCount(write.key, sinceNs: write.startedNs) == 0
-        else { return scene.excuse(self, "contexts are cut, or a disk lost some") }
+        guard !scene.mayBePruned(write.key, sinceNs: write.startedNs) else {
+            return scene.excuse(self, .dotPruned)
+        }
+        guard scene.damage.nodeCount(write.key, sinceNs: write.startedNs) == 0
+        else { return scene.excuse(self, .copyLost) }
         cases += 1
         scene.shares.noteJudged(write.number, by: name)
         if !dots.contains(where: { object.context.contains($0) }) {

@@ -7,6 +7,8 @@ internal import MartletEssentials
 /// What it wrote tells: no two commands write the same string, and the ledger knows when each write
 /// was made, and by whom. A write may reach replicas long after its client was told that nobody had
 /// answered; but its dot must be from before.
+///
+/// It also checks `Rule.refusalsHold`: no node ever stores the value of a `not-done` write.
 final class GivenUpChecker: Checker {
     let rule = Rule.begunOnceInTime
     private(set) var cases = 0
@@ -24,10 +26,11 @@ final class GivenUpChecker: Checker {
         let dots = ledger.dots(of: value, operation.key)
         // A coordinator may write again, above what it did not know of at first.
         guard let first = dots.first else { return }
+        if operation.isRefused { return checkStored(value, ofRefused: operation, scene) }
         // Clients with pipelines also write again what is there, by APPEND and the like: those are
         // judged by what they read.
         guard Workload.Kind(of: operation.key) != nil else {
-            return scene.excuse(self, "a value that may be written by others, too")
+            return scene.excuse(self, .ambiguousWrite)
         }
         cases += 1
         if let other = dots.first(where: { $0.actor.node != first.actor.node }) {
@@ -39,5 +42,27 @@ final class GivenUpChecker: Checker {
         else { return }
         let ms = (madeNs - endedNs) / 1_000_000
         scene.fail(self, "\(operation.text) was begun \(ms) ms after its client's answer")
+    }
+
+    private func checkStored(_ value: [UInt8], ofRefused write: History.Operation, _ scene: Scene) {
+        let hasOtherWriter =
+            Workload.Kind(of: write.key) == nil
+            && scene.history.operations(on: write.key).contains { other in
+                other.number != write.number && !other.isRefused && Self.mayWrite(other, value)
+            }
+        guard !hasOtherWriter else {
+            return scene.shares.noteExcuse(.ambiguousWrite, .refusalsHold, count: 1)
+        }
+        scene.fail(.refusalsHold, "\(write.text) got the outcome not-done, but was stored")
+    }
+
+    private static func mayWrite(_ operation: History.Operation, _ value: [UInt8]) -> Bool {
+        switch operation.name {
+        case "SETBIT", "BITFIELD", "SETRANGE", "RESTORE": true
+        case "INCR", "INCRBY", "INCRBYFLOAT", "DECR", "DECRBY":
+            Double(String(decoding: value, as: UTF8.self)) != nil
+        case "APPEND": value.reversed().starts(with: operation.words[2].reversed())
+        default: operation.words.dropFirst(2).contains(value)
+        }
     }
 }

@@ -11,20 +11,19 @@ final class HandoffChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .drained = observation else { return }
-        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
         for key in scene.history.keys {
-            guard scene.damage.nodeCount(key) == 0 else {
-                scene.excuse(self, "a disk lost some")
-                continue
-            }
             let contexts = scene.replicas(of: key).map { index in
                 scene.cluster.known(key, by: index)?.context ?? CausalContext()
             }
             for write in scene.history.operations(on: key)
-            where write.isAcknowledged && !write.isUndone && write.startedNs > scene.lastEndNs
-                && scene.flushes.fate(of: write) == .kept
+            where write.isAcknowledged && !write.isUndone
+                && scene.flushes.fate(of: write) != .flushed
             {
                 guard let value = write.value else { continue }
+                if let excuse = excuse(for: write, scene) {
+                    scene.excuse(self, excuse)
+                    continue
+                }
                 let dots = scene.cluster.ledger.dots(of: value, key)
                 cases += 1
                 let isEverywhere = contexts.allSatisfy { context in
@@ -33,5 +32,12 @@ final class HandoffChecker: Checker {
                 if !isEverywhere { scene.fail(self, "\(write.text) has not reached all replicas") }
             }
         }
+    }
+
+    private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
+        if write.startedNs <= scene.lastEndNs { return .hintNotStored }
+        if scene.flushes.fate(of: write) == .open { return .flushed }
+        if scene.mayHaveLostCopy(of: write) { return .copyLost }
+        return scene.mayBePruned(write.key, sinceNs: write.startedNs) ? .dotPruned : nil
     }
 }

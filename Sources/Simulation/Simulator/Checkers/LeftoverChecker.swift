@@ -20,7 +20,10 @@ final class LeftoverChecker: Checker {
                 guard
                     Disk.isReadable(node.disk.records[key] ?? [])
                         || !cluster.replicas(of: partition).contains(node.index)
-                else { continue }
+                else {
+                    scene.excuse(self, .corruptCopy)
+                    continue
+                }
                 scene.fail(self, "\(node.name) has \(Text.show(key.bytes)), which is others'")
             }
         }

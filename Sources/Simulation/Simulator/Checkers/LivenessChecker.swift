@@ -26,7 +26,7 @@ final class LivenessChecker: Checker {
             let node = cluster[request.node]
             let isStill = node.isPaused || node.isStalled
             guard !isStill, !node.isDiskHeld, node.diskSlowness == 1 else {
-                scene.excuse(self, isStill ? "a pause" : "a slow disk")
+                scene.excuse(self, .nodeStalled)
                 continue
             }
             let sinceNs = max(request.atNs, scene.lastResumeNs)

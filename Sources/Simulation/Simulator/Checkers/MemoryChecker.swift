@@ -26,9 +26,9 @@ final class MemoryChecker: Checker {
                 due[node] = count - 1
                 return
             }
-            guard !filled.contains(node) else { return scene.excuse(self, "keys came back") }
+            guard !filled.contains(node) else { return scene.excuse(self, .partitionReceived) }
             guard !scene.damage.nodes.contains(node) else {
-                return scene.excuse(self, "a disk lost some")
+                return scene.excuse(self, .copyLost)
             }
             let name = scene.cluster[node].name
             scene.fail(self, "\(name) doubts what it knows, and has lost nothing")

@@ -37,14 +37,14 @@ final class MonotonicReadChecker: Checker {
             defer { expected[number] = nil }
             guard operation.isAcknowledged else { return }
             guard scene.flushes.fate(of: operation) == .kept else {
-                return scene.excuse(self, "flushed meanwhile")
+                return scene.excuse(self, .flushed)
             }
             guard !isDamaged(operation, scene) else {
-                return scene.excuse(self, "a disk lost some meanwhile")
+                return scene.excuse(self, .copyLost)
             }
             let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: nil)
             guard counts.count == 1 else {
-                return scene.excuse(self, "other numbers of replicas meanwhile")
+                return scene.excuse(self, .replicationFactorChanged)
             }
             if operation.name == "DGET" {
                 check(operation, reply, scene)
@@ -86,7 +86,7 @@ final class MonotonicReadChecker: Checker {
     private func begin(_ read: History.Operation, _ scene: Scene) {
         let primaries = scene.replicas(of: read.key).count
         let asked = read.consistency.bounded(by: primaries).pr
-        guard asked > 0 else { return scene.excuse(self, "no primaries asked for") }
+        guard asked > 0 else { return scene.excuse(self, .weakQuorum) }
         guard let floor = floors[read.key] else { return }
         var context = CausalContext()
         for held in (primaries - asked + 1)...primaries where held < floor.contexts.count {
@@ -103,7 +103,8 @@ final class MonotonicReadChecker: Checker {
         // What a purge has forgotten nobody needs to know any more.
         context.merge(scene.cluster.buried(key: read.key))
         if let expectation = expected[read.number],
-            expectation.generation == floors[read.key]?.generation, !scene.mayPrune
+            expectation.generation == floors[read.key]?.generation,
+            !scene.excuses(self, .dotPruned, if: scene.mayBePruned(read.key))
         {
             cases += 1
             scene.shares.noteJudged(read.number, by: name)
@@ -117,9 +118,11 @@ final class MonotonicReadChecker: Checker {
         let primaries = scene.replicas(of: read.key).count
         let asked = read.consistency.bounded(by: primaries)
         // In other reads the repair comes after the answer.
-        guard asked.r > primaries / 2 else { return }
+        guard asked.r > primaries / 2 else { return scene.excuse(self, .minorityRead) }
         let operations = scene.history.operations(on: read.key)
-        if read.overlaps(scene.cluster.reigns.unverifiedWritePeriods(operations)) { return }
+        if read.overlaps(scene.cluster.reigns.unverifiedWritePeriods(operations)) {
+            return scene.excuse(self, .failedWriteDuringMove)
+        }
         raise(read.key, context, heldBy: asked.pr, primaries)
     }
 
@@ -128,7 +131,7 @@ final class MonotonicReadChecker: Checker {
         let dots = scene.cluster.ledger.dots(of: value, write.key)
         // Of a write that was made twice nobody knows which one was acknowledged.
         guard dots.count == 1, let dot = dots.first else {
-            return scene.excuse(self, "a value written twice")
+            return scene.excuse(self, .ambiguousWrite)
         }
         var context = CausalContext()
         context.insert(dot)

@@ -75,13 +75,12 @@ final class MoveChecker: Checker {
 
     private func checkFilled(_ transfer: Transfer, _ topology: Topology, _ scene: Scene) {
         guard let newcomer = transfer.newcomer else { return }
-        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
         let node = scene.cluster[Int(newcomer.rawValue)]
         for write in due[transfer.partition] ?? [] {
             guard topology.standing(of: write.holder) == .member,
                 scene.damage.nodeCount(write.key, durableOnly: true) == 0
             else {
-                scene.excuse(self, "a disk lost it")
+                scene.excuse(self, .copyLost)
                 continue
             }
             guard !scene.cluster.buried(key: write.key).contains(write.dot),
@@ -89,6 +88,7 @@ final class MoveChecker: Checker {
             else { continue }
             cases += 1
             guard !node.disk.isDurable(write.dot, of: write.key, orFor: []) else { continue }
+            if scene.excuses(self, .dotPruned, if: scene.mayBePruned(write.key)) { continue }
             let key = Text.show(write.key.bytes)
             scene.fail(self, "\(node.name) is read without what node \(write.holder) had of \(key)")
         }

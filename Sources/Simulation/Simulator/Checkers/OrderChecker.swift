@@ -43,10 +43,11 @@ final class OrderChecker: Checker {
             if let operation = scene.history.operation(number), isJudged(operation, scene),
                 !Self.isOfScan(number, scene)
             {
-                spoil(operation.key, scene)
+                spoil(operation.key, .unknownOutcome, scene)
             }
-        case .damaged(_, let key, _): spoil(key, scene)
-        case .flushed: for key in scene.history.keys where states[key] != nil { spoil(key, scene) }
+        case .damaged(_, let key, _): spoil(key, .copyLost, scene)
+        case .flushed:
+            for key in scene.history.keys where states[key] != nil { spoil(key, .flushed, scene) }
         default: break
         }
     }
@@ -60,8 +61,9 @@ final class OrderChecker: Checker {
         operation.key.bytes.first == PipelineWords.ownLetter && !scene.isSpoilt(operation.key.bytes)
     }
 
-    private func spoil(_ key: ObjectKey, _ scene: Scene) {
+    private func spoil(_ key: ObjectKey, _ excuse: Excuse, _ scene: Scene) {
         guard key.bytes.first == PipelineWords.ownLetter else { return }
+        if !scene.isSpoilt(key.bytes) { scene.excuse(self, excuse) }
         scene.spoil(key.bytes)
         states[key] = nil
     }
@@ -70,7 +72,8 @@ final class OrderChecker: Checker {
         guard var state = states[operation.key] else { return }
         state.open.removeFirst()
         guard operation.isAcknowledged || operation.isRefused, isStrict(operation, scene) else {
-            return spoil(operation.key, scene)
+            return spoil(
+                operation.key, isStrict(operation, scene) ? .unknownOutcome : .weakQuorum, scene)
         }
         if operation.isRefused, case .error(let text) = reply, !text.hasPrefix("ERR") {
             states[operation.key] = state

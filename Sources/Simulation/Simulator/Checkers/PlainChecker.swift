@@ -19,14 +19,17 @@ final class PlainChecker: Checker {
             uncovered.noteStored(object, of: key, atNs: scene.cluster.timeNs)
         case .healed:
             for key in scene.history.keys where CollectionKey(key) == nil {
-                judge(key, Self.rules(scene), scene)
+                judge(key, Self.rules(for: key, scene), scene)
             }
             keysJudged = scene.history.keys.count
         case .changed:
             // Flushes and moves may take away what was acknowledged.
-            var rules = Self.rules(scene)
-            rules.coversAcknowledged = false
-            for key in scene.history.keys.dropFirst(keysJudged) { judge(key, rules, scene) }
+            for key in scene.history.keys.dropFirst(keysJudged) {
+                var rules = Self.rules(for: key, scene)
+                rules.coversAcknowledged = false
+                scene.excuse(self, .flushed)
+                judge(key, rules, scene)
+            }
         default: break
         }
     }
@@ -35,10 +38,13 @@ final class PlainChecker: Checker {
     private static let passMs: Int64 = 100
 
     private func judge(_ key: ObjectKey, _ rules: JudgeRules, _ scene: Scene) {
-        var strictUntilNs = Self.damagedNs(key, scene)
+        var strictUntilNs = Self.strictUntilNs(key, scene)
+        if strictUntilNs != nil {
+            scene.excuse(self, scene.mayBePruned(key) ? .contextPruned : .copiesLost)
+        }
         if let ns = uncovered.firstNs[key], Self.hasReadingWrites(key, scene) {
             strictUntilNs = min(strictUntilNs ?? .max, Int64(ns))
-            scene.excuse(self, "a deletion uncovered a sibling")
+            scene.excuse(self, .siblingRevealed)
         }
         let judge = PlainJudge(rules, damagedNs: strictUntilNs)
         let judgement = judge.judge(Self.records(of: key, scene))
@@ -49,10 +55,10 @@ final class PlainChecker: Checker {
                 cases += 1
                 scene.shares.noteJudged(number, by: "\(name), \(measure.name)")
             case .excused(.contexts): break
-            case .excused(let excuse): scene.shares.noteExcuse(excuse.rawValue, of: self)
+            case .excused(.unknownCommand), .excused(.mixture): scene.excuse(self, .notModeled)
             }
         }
-        if judgement.isTooWide { scene.shares.noteExcuse("no order was found in time", of: self) }
+        if judgement.isTooWide { scene.excuse(self, .orderUndecided) }
     }
 
     /// Plain overwrites supersede what they race with, and so leave nothing to uncover.
@@ -74,7 +80,13 @@ final class PlainChecker: Checker {
         } + scene.flushes.all.map { record(of: $0, key, scene) }
     }
 
-    static func damagedNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {
+    /// When a lost copy or a pruned context can first have changed what the key shows.
+    static func strictUntilNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {
+        let prunedNs = scene.pruningPeriodNs(of: key).map { Int64($0.lowerBound) }
+        return [damagedNs(key, scene), prunedNs].compactMap(\.self).min()
+    }
+
+    private static func damagedNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {
         let replicas = scene.replicas(of: key).count
         let outlivesDisk = scene.history.operations(on: key).allSatisfy {
             $0.consistency.bounded(by: replicas).w > 1
@@ -99,13 +111,11 @@ final class PlainChecker: Checker {
             outcome: .answered(.line("OK")))
     }
 
-    static func rules(_ scene: Scene) -> JudgeRules {
+    static func rules(for key: ObjectKey, _ scene: Scene) -> JudgeRules {
         var rules = JudgeRules(
             toleranceMs: scene.cluster.clockErrors.spreadMs + passMs,
             wallStartMs: Int64(Cluster.wallStartMs))
-        let isWhole = !scene.mayPrune
-        rules.coversAcknowledged = isWhole
-        rules.followsWinner = isWhole
+        rules.followsWinner = !scene.mayBePruned(key)
         return rules
     }
 

@@ -28,7 +28,9 @@ final class PurgeChecker: Checker {
     private func check(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         guard let grave = scene.cluster.graves[key] else { return }
         // What it has there nobody is told before it was compared.
-        guard !scene.isUnverified(key, on: node) else { return }
+        guard !scene.isUnverified(key, on: node) else {
+            return scene.excuse(self, .unverifiedReplica)
+        }
         cases += 1
         if object.needsCollections, object.isLive(nowMs: scene.cluster.now(node).wallMs) {
             checkElements(of: object, key, at: node, grave, scene)
@@ -47,10 +49,10 @@ final class PurgeChecker: Checker {
         if object.isExpired(nowMs: scene.cluster.now(node).wallMs),
             scene.cluster[node].disk.isWritten(entry.dot, of: key, orFor: [])
         {
-            return scene.excuse(self, "past its deadline, and not purged there yet")
+            return scene.excuse(self, .nearDeadline)
         }
         if scene.replicas(of: key) == [node], scene.damage.wasPutBack(key, on: node) {
-            return scene.excuse(self, "the only replica was restored")
+            return scene.excuse(self, .onlyReplicaRestored)
         }
         let name = scene.cluster[node].name
         scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")

@@ -64,8 +64,9 @@ final class ReadChecker: Checker {
                 scene.fail(self, "\(read.text) shows \(Text.show(value)), not in its context")
             }
         }
-        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
+        guard !scene.mayBePruned(read.key) else { return scene.excuse(self, .contextPruned) }
         let recent = scene.madeSinceFlush(of: read.key).suffix(Self.writesMax)
+        if recent.count == Self.writesMax { scene.excuse(self, .tooManyWrites) }
         // Contexts forget members that are gone, and a restored replica forgets the purged writes
         // that it still had. What those writes have replaced stays so.
         let buried = scene.cluster.buried(key: read.key)
@@ -79,7 +80,7 @@ final class ReadChecker: Checker {
             guard let value = ledger.fact(read.key, dot)?.value,
                 ledger.dots(of: value, read.key).count == 1
             else {
-                scene.excuse(self, "no value, or one written twice")
+                scene.excuse(self, .ambiguousWrite)
                 continue
             }
             let others = recent.filter { $0 != dot && context.contains($0) }
@@ -88,7 +89,7 @@ final class ReadChecker: Checker {
                 guard let coverer else { continue }
                 // Who writes under a token that was cut knows a write and not what it replaced.
                 guard scene.cluster.options.bounds.tokenExceptions == nil else {
-                    scene.excuse(self, "tokens are cut")
+                    scene.excuse(self, .tokenTruncated)
                     continue
                 }
                 scene.fail(self, "\(read.text) shows \(Text.show(value)), replaced by \(coverer)")
@@ -102,8 +103,23 @@ final class ReadChecker: Checker {
 }
 
 extension Scene {
-    /// Contexts may be cut in this run: then what was replaced may come back.
-    var mayPrune: Bool { cluster.options.contextActorsMax < 50 }
+    /// Whether the context of any key can have been pruned so far.
+    var mayPrune: Bool { cluster.ledger.actorCountPeak >= cluster.options.contextActorsMax }
+
+    /// The first and last time that the key's context can have been pruned. Pruning leaves a
+    /// context full, and the result is always stored.
+    func pruningPeriodNs(of key: ObjectKey) -> ClosedRange<UInt64>? {
+        cluster.ledger.periodNs(of: key, withActors: cluster.options.contextActorsMax)
+    }
+
+    func mayBePruned(_ key: ObjectKey, sinceNs: UInt64 = 0) -> Bool {
+        pruningPeriodNs(of: key).map { $0.upperBound >= sinceNs } ?? false
+    }
+
+    /// For `Observation.stored`, which checkers get before the ledger does.
+    func mayBePruned(_ key: ObjectKey, storing object: Object) -> Bool {
+        object.prunableActorCount >= cluster.options.contextActorsMax || mayBePruned(key)
+    }
 
     /// The dots of the key that were made after the last flush: clients' contexts may know of
     /// earlier ones, whose values are gone.
@@ -122,7 +138,7 @@ extension Scene {
     }
 
     private func fullContexts(of key: ObjectKey) -> [CausalContext] {
-        guard mayPrune else { return [] }
+        guard mayBePruned(key) else { return [] }
         return replicas(of: key).compactMap { cluster.held(key, by: $0)?.context }
             .filter { $0.actorCount >= cluster.options.contextActorsMax }
     }

@@ -16,7 +16,7 @@ final class RefusalChecker: Checker {
         let words = "\(line.code) \(line.message)".split(separator: " ")
         guard words.first == "NOQUORUM", words.count > 4 else { return }
         guard !scene.cluster.reigns.hasMoved(since: operation) else {
-            return scene.excuse(self, "on its way to other replicas")
+            return scene.excuse(self, .partitionMoved)
         }
         cases += 1
         // It had all that it asked for, and something was beside what it wrote; or its node has

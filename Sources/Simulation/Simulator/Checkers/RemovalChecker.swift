@@ -17,23 +17,22 @@ final class RemovalChecker: Checker {
 
     /// What each node stored last in this life. Looked up and never iterated.
     private var latest: [Copy: Object] = [:]
+    /// The stored keys of all databases. Their order does not matter.
+    private var keys: Set<ObjectKey> = []
 
     func observe(_ observation: Observation, in scene: Scene) {
-        guard !scene.mayPrune else {
-            if case .stored = observation { scene.excuse(self, "contexts are cut") }
-            return
-        }
         switch observation {
         case .stored(let node, let key, let object): noteStore(node, key, object, scene)
         case .purged(let node, let key, _): latest[Copy(node: node, key: key)] = Object()
         case .ended(let node): latest = latest.filter { $0.key.node != node }
         case .flushed(let node, let shard, _, _):
             let sharding = scene.cluster.sharding(of: node)
-            for key in scene.history.keys where sharding.shard(of: key.position) == shard {
+            for key in keys.union(scene.history.keys)
+            where sharding.shard(of: key.position) == shard {
                 latest[Copy(node: node, key: key)] = Object()
             }
         case .dropped(let node, let positions):
-            for key in scene.history.keys where positions.contains(key.position) {
+            for key in keys.union(scene.history.keys) where positions.contains(key.position) {
                 latest[Copy(node: node, key: key)] = Object()
             }
         case .loaded(let node, let key): latest[Copy(node: node, key: key)] = nil
@@ -44,7 +43,11 @@ final class RemovalChecker: Checker {
 
     private func noteStore(_ node: Int, _ key: ObjectKey, _ object: Object, _ scene: Scene) {
         let holding = Copy(node: node, key: key)
+        keys.insert(key)
         defer { latest[holding] = object }
+        guard !scene.mayBePruned(key, storing: object) else {
+            return scene.excuse(self, .contextPruned)
+        }
         let stored = scene.cluster[node].disk.records[key]
         guard var before = latest[holding] ?? stored.flatMap({ try? Object(decoding: $0) }) else {
             return
@@ -58,8 +61,9 @@ final class RemovalChecker: Checker {
         }
         let name = scene.cluster[node].name
         if !object.context.includes(before.context) {
-            guard scene.damage.nodeCount(key) == 0 else {
-                return scene.excuse(self, "a disk lost it")
+            // A power loss ends the process, so `before` is what survived it.
+            guard scene.damage.nodeCount(key, durableOnly: true) == 0 else {
+                return scene.excuse(self, .copyLost)
             }
             scene.fail(self, "\(Text.show(key.bytes)): \(name) has forgotten some of what it knew")
         }
@@ -75,6 +79,7 @@ final class RemovalChecker: Checker {
     private func checkReplaced(_ scene: Scene) {
         for key in scene.history.keys where Workload.Kind(of: key) == .siblings {
             guard let object = scene.cluster.settled(key) else { continue }
+            if scene.excuses(self, .contextPruned, if: scene.mayBePruned(key)) { continue }
             var replaced = CausalContext()
             for operation in scene.history.operations(on: key) where operation.isAcknowledged {
                 guard let seen = operation.seen else { continue }
@@ -82,8 +87,8 @@ final class RemovalChecker: Checker {
                 scene.shares.noteJudged(operation.number, by: name)
             }
             for entry in object.entries where replaced.contains(entry.dot) {
-                guard scene.damage.nodeCount(key) == 0 else {
-                    scene.excuse(self, "a disk lost some")
+                guard !scene.hasLostAcknowledgedCopy(of: key) else {
+                    scene.excuse(self, .copyLost)
                     continue
                 }
                 scene.fail(self, "\(Text.show(key.bytes)): \(entry.dot) was replaced and is there")

@@ -13,10 +13,10 @@ final class RenewalChecker: Checker {
         for key in scene.history.keys where key.bytes.first == Renewals.letter {
             let increment = scene.history.operations(on: key).first { $0.name == "INCR" }
             guard let increment, increment.isAcknowledged,
-                scene.flushes.fate(of: increment) == .kept
+                !scene.excuses(self, .flushed, if: scene.flushes.fate(of: increment) != .kept)
             else { continue }
             guard scene.damage.nodeCount(key) == 0 else {
-                scene.excuse(self, "a disk lost some")
+                scene.excuse(self, .copyLost)
                 continue
             }
             cases += 1

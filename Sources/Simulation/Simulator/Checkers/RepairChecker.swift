@@ -11,6 +11,9 @@ final class RepairChecker: Checker {
         guard case .compared = observation else { return }
         let (checked, defects) = Self.look(scene)
         cases += checked
+        for key in scene.history.keys {
+            if let excuse = Self.excuse(for: key, scene) { scene.excuse(self, excuse) }
+        }
         for defect in defects { scene.fail(self, defect) }
     }
 
@@ -19,11 +22,8 @@ final class RepairChecker: Checker {
         let cluster = scene.cluster
         var checked = 0
         var defects: [String] = []
-        for key in scene.history.keys where !scene.isCut(key) {
+        for key in scene.history.keys where excuse(for: key, scene) == nil {
             let replicas = cluster.replicas(of: key)
-            guard !replicas.contains(where: { scene.damage.isCorrupted(key, on: $0) }) else {
-                continue
-            }
             let held = replicas.map { cluster.lastingRecord(key, on: $0) }
             let marks = held.map { $0.flatMap { try? Object(decoding: $0) }?.lastingFingerprint }
             checked += 1
@@ -33,5 +33,11 @@ final class RepairChecker: Checker {
             }
         }
         return (checked, defects)
+    }
+
+    private static func excuse(for key: ObjectKey, _ scene: Scene) -> Excuse? {
+        if scene.isCut(key) { return .contextPruned }
+        let isCorrupt = scene.replicas(of: key).contains { scene.damage.isCorrupted(key, on: $0) }
+        return isCorrupt ? .staleTree : nil
     }
 }

@@ -26,6 +26,8 @@ final class RootChecker: Checker {
             // A tree speaks of a damaged record until somebody reads it.
             let nodes = cluster.replicas(of: partition)
                 .filter { node in !keys.contains { scene.damage.isCorrupted($0, on: node) } }
+            scene.excuse(
+                self, .staleTree, count: cluster.replicas(of: partition).count - nodes.count)
             for (first, second) in zip(nodes, nodes.dropFirst()) {
                 let shared = keys.filter { cluster.replicas(of: $0).contains(second) }
                 guard let one = Copy(of: partition, shared, at: first, for: second, cluster),

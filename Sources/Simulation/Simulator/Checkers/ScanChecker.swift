@@ -20,12 +20,12 @@ final class ScanChecker: Checker {
 
     private func judge(_ key: ObjectKey, _ scene: Scene) {
         guard !scans.isEmpty else { return }
-        let judge = ScanJudge(PlainChecker.rules(scene))
+        let judge = ScanJudge(PlainChecker.rules(for: key, scene))
         let records = PlainChecker.records(of: key, scene)
-        let damagedNs = PlainChecker.damagedNs(key, scene)
+        let damagedNs = PlainChecker.strictUntilNs(key, scene)
         for scan in scans {
             if judge.presence(in: scan, records) == .unknown {
-                scene.excuse(self, "nobody knows whether it was there")
+                scene.excuse(self, .presenceUnknown)
             } else {
                 cases += 1
             }

@@ -52,12 +52,14 @@ final class StampChecker: Checker {
         for entry in own where !(known[holding]?.contains(entry.dot) ?? false) {
             // What was made earlier comes back from others after a start.
             guard scene.cluster.ledger.fact(key, entry.dot) == nil else { continue }
-            guard !isSettled else { continue }
+            if scene.excuses(self, .futureTimestamp, if: isSettled) { continue }
             cases += 1
             guard entry.stamp <= before else { continue }
+            // A later write can be merged between staging and commit.
+            if scene.excuses(self, .stagedWrite, if: key.mayBeStaged) { continue }
             // Wiped, or put back: what it had is not what it has.
-            guard !scene.damage.nodes.contains(node) else {
-                scene.excuse(self, "a disk lost some")
+            guard !scene.damage.nodes.contains(node) || scene.damage.nodeCount(key) == 0 else {
+                scene.excuse(self, .copyLost)
                 continue
             }
             scene.fail(

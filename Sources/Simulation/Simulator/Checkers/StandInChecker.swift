@@ -33,7 +33,7 @@ final class StandInChecker: Checker {
 
     /// Whether some hint may tell of a removal.
     private func mayBeRemoved(_ read: History.Operation, _ scene: Scene) -> Bool {
-        if !scene.flushes.isEmpty { return true }
+        if scene.excuses(self, .flushed, if: !scene.flushes.isEmpty) { return true }
         return scene.history.operations(on: read.key).contains { operation in
             switch operation.name {
             case "GET", "DGET", "DEXPORT", "EXISTS", "INCRBY": false

@@ -1,3 +1,4 @@
+internal import MartletPlacement
 internal import MartletRecords
 
 /// What comparing sends is bounded by what differs: once all is well, no replica is sent a record
@@ -36,7 +37,15 @@ final class TrafficChecker: Checker {
 
     private func check(_ delivery: Delivery, of key: ObjectKey, _ scene: Scene) {
         guard let settledNs else { return }
-        guard !scene.mayPrune else { return scene.excuse(self, "contexts are cut") }
+        // A pruned key can keep its whole partition in repeated exchanges.
+        let partitioning = scene.cluster.partitioning
+        let partition = partitioning.partition(of: key.position)
+        let mayDiffer =
+            scene.mayPrune
+            && scene.cluster[delivery.from].disk.keys.contains {
+                partitioning.partition(of: $0.position) == partition && scene.mayBePruned($0)
+            }
+        guard !mayDiffer else { return scene.excuse(self, .contextPruned) }
         cases += 1
         let target = scene.cluster[delivery.to]
         let isOld = changedNs[key, default: settledNs] + Self.underWayNs < scene.cluster.timeNs

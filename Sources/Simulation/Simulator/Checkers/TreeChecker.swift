@@ -25,8 +25,9 @@ final class TreeChecker: Checker {
     /// Reading the records once more finds what the trees say, unless the disk was tampered with.
     private func checkScrubs(_ node: Machine, _ scene: Scene) {
         let corrected = node.process?.shards.reduce(0) { $0 + $1.plane.counters.segmentsCorrected }
-        guard let corrected, corrected > 0, !scene.damage.hasCorruption(on: node.index) else {
-            return
+        guard let corrected, corrected > 0 else { return }
+        guard !scene.damage.hasCorruption(on: node.index) else {
+            return scene.excuse(self, .staleTree)
         }
         scene.fail(self, "\(node.name) has corrected \(corrected) leaves")
     }
@@ -36,7 +37,7 @@ final class TreeChecker: Checker {
         // The first count of a share's tree cannot notice that a cached record is lost. Overwriting
         // that leaves a wrong leaf, until a comparison has the partition counted again.
         guard isHealed || !scene.damage.hasCorruption(on: index) else {
-            return scene.excuse(self, "trees of shares beside corruption")
+            return scene.excuse(self, .staleTree)
         }
         guard let counts = scene.cluster[index].disk.facts.topology?.tiers.stored else { return }
         for share in counts.levels.compactMap(counts.share) { check(index, share, scene) }
@@ -66,7 +67,7 @@ final class TreeChecker: Checker {
                 of: Segments.count(of: partitioning, scale: scale))
         }
         for partition in partitioning.all where found[partition.index].isKnown {
-            guard !isExcused[partition.index] else { continue }
+            if scene.excuses(self, .staleTree, if: isExcused[partition.index]) { continue }
             cases += 1
             let (tree, data) = (found[partition.index], sums[partition.index])
             if !tree.hasSums(of: data) {

@@ -68,7 +68,7 @@ final class WatermarkChecker: Checker {
         guard late.stamp <= shard.plane.maintenanceStatus.stampLimit,
             !disowned.contains(where: { $0.contains(late.stamp.wallMs) })
         else {
-            return scene.excuse(self, "stamped by a clock that was wrong")
+            return scene.excuse(self, .futureTimestamp)
         }
         scene.fail(
             self,

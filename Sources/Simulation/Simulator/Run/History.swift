@@ -98,8 +98,7 @@ struct History {
         guard let place = places[number] else { return }
         operations[place].endedNs = timeNs
         if case .error(let text) = reply {
-            // All others leave it open: NOQUORUM, TRYAGAIN, OVERLOADED.
-            if ["ERR", "DISKFULL", "CLUSTERDOWN"].contains(where: { text.hasPrefix($0) }) {
+            if ErrorLine(text).outcome == .notDone {
                 operations[place].outcome = .refused
             }
         } else {
