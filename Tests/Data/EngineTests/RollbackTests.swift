@@ -376,17 +376,23 @@ import Testing
         #expect(reads.allSatisfy { cluster.clients[$0].reply == .bulk(Array("v".utf8)) })
     }
 
-    /// The restored replica sees the same in both cases, so neither keeping nor dropping is safe.
-    @Test(arguments: [false, true])
-    func `a restored replica beside a corrupt one waits to be rebuilt`(wasPurged: Bool) throws {
+    private func status(_ node: Int, _ cluster: Cluster) throws -> MaintenanceStatus {
+        try #require(cluster[node].process).shards[0].plane.maintenanceStatus
+    }
+
+    /// The first replica of `{t}k` cannot read it, and the second is restored from before a purge.
+    private func restoreBesideCorrupt(wasPurged: Bool) throws -> (
+        Cluster, ObjectKey, corrupt: Int, restored: Int
+    ) {
         let cluster = try makeCluster(nodes: 3) { $0.n = 2 }
         let key = ObjectKey(Array("{t}k".utf8))
         let (corrupt, restored) = (cluster.replicas(of: key)[0], cluster.replicas(of: key)[1])
         for name in ["{t}k", "{t}dead", "{t}live"] { cluster.submit("SET \(name) v", at: 1) }
         cluster.wait(ms: 50)
         let backup = backUp(restored, cluster)
-        cluster.submit(wasPurged ? "DEL {t}k" : "DEL {t}dead", at: 1)
-        try wait(cluster) { cluster[corrupt].disk.keys.count == 2 }
+        cluster.submit("DEL {t}dead", at: 1)
+        if wasPurged { cluster.submit("DEL {t}k", at: 1) }
+        try wait(cluster) { cluster[corrupt].disk.keys.count == (wasPurged ? 1 : 2) }
         for node in [corrupt, restored] { cluster.stop(node) }
         cluster.putBack(restored, to: backup)
         cluster[corrupt].disk.tamper(key) { $0 = Disk.lostInBlock }
@@ -396,6 +402,41 @@ import Testing
         cluster.wait(ms: 1000)
         cluster.start(restored)
         cluster.wait(ms: 10_000)
+        return (cluster, key, corrupt, restored)
+    }
+
+    /// So neither keeping nor dropping the restored copy is safe.
+    @Test func `a purged key and a live one look the same behind a corrupt block`() throws {
+        let (purged, key, corrupt, restored) = try restoreBesideCorrupt(wasPurged: true)
+        let (live, _, _, _) = try restoreBesideCorrupt(wasPurged: false)
+        let partition = live.partitioning.partition(of: key.position)
+        for (node, peer) in [(corrupt, restored), (restored, corrupt)] {
+            let (left, right) = (try status(node, purged), try status(node, live))
+            let root = try #require(left.root(of: partition, with: live[peer].number))
+            #expect(root == right.root(of: partition, with: live[peer].number))
+            #expect(left.watermarkMs(at: key.position) == right.watermarkMs(at: key.position))
+            for key in purged[node].disk.keys + live[node].disk.keys {
+                #expect(purged[node].disk.records[key] == live[node].disk.records[key])
+            }
+        }
+    }
+
+    @Test func `a restored replica is verified once the other can read the key again`() throws {
+        let (cluster, key, corrupt, restored) = try restoreBesideCorrupt(wasPurged: false)
+        let record = cluster[restored].disk.records[key]
+        cluster.stop(corrupt)
+        cluster[corrupt].disk.tamper(key) { $0 = record }
+        cluster.start(corrupt)
+        try wait(cluster) { cluster[restored].disk.gaps.isEmpty }
+        #expect(try status(restored, cluster).undecidedPartitions.isEmpty)
+        #expect(cluster.ask("GET {t}k", at: restored) == .bulk(Array("v".utf8)))
+    }
+
+    @Test(arguments: [false, true])
+    func `a restored replica beside a corrupt one waits to be rebuilt`(wasPurged: Bool) throws {
+        let (cluster, key, corrupt, restored) = try restoreBesideCorrupt(wasPurged: wasPurged)
+        let partition = cluster.partitioning.partition(of: key.position)
+        #expect(try status(restored, cluster).undecidedPartitions == [partition])
         #expect(cluster[restored].disk.gaps.count == 1)
         #expect(cluster.held(key, by: restored)?.hasValue == true)
         cluster.governance.propose(.replicate(n: 3), at: corrupt)

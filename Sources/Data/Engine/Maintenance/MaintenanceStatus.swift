@@ -65,8 +65,8 @@ public struct MaintenanceStatus {
     /// Whether the directory is unverified, and serves as the only member that it knows of.
     public var isAssumedAlone: Bool { context.routing.unverified.topologyState == .assumedAlone }
 
-    /// See `ShardCounters.undecidedKeys`.
-    public var undecidedKeys: UInt64 { context.counters.undecidedKeys }
+    /// See `UnverifiedPartitions.undecided`.
+    public var undecidedPartitions: [PartitionID] { context.routing.unverified.undecided }
 
     // MARK: What only the simulator asks
 

@@ -44,9 +44,6 @@ public struct ShardCounters: Sendable, Equatable {
     public var stampsSettled: UInt64 = 0
     /// Commands that were refused since this node's clock is wrong.
     public var clockRefusals: UInt64 = 0
-    /// Keys of an unverified partition that no verified replica could read, so that it is unknown
-    /// whether they were purged.
-    public var undecidedKeys: UInt64 = 0
     public var corruptRecords: UInt64 = 0
     /// Unreadable records that were repaired.
     public var recordsRepaired: UInt64 = 0

@@ -16,7 +16,7 @@ struct VerificationWatch {
     /// Only one shard logs what concerns the whole node.
     private let isFirst: Bool
     private var gapCount = 0
-    private var undecidedKeys: UInt64 = 0
+    private var undecidedCount = 0
     private var secondsWaiting = 0
     private var secondsAlone = 0
 
@@ -39,6 +39,10 @@ struct VerificationWatch {
             if secondsAlone % Self.aloneSeconds == 0 { logAlone() }
             secondsAlone += 1
         }
+        let undecided = status.undecidedPartitions
+        services.undecidedPartitions.wrappingAdd(
+            undecided.count - undecidedCount, ordering: .relaxed)
+        undecidedCount = undecided.count
         let gaps = services.gaps.load(ordering: .relaxed)
         if isFirst, gaps == 0, secondsWaiting > 0, !status.isAssumedAlone {
             services.log.info("all partitions are verified", [:])
@@ -49,12 +53,9 @@ struct VerificationWatch {
             let reason = Readiness.unverified(gaps, services.reachability.current, as: node)
             services.log.warn("the data is not verified yet", ["reason": .text(reason)])
         }
-        guard status.undecidedKeys > undecidedKeys else { return }
-        undecidedKeys = status.undecidedKeys
-        services.log.error(
-            "cannot determine whether some keys in this directory were deleted: the other "
-                + "replicas cannot read them. Repair or restore one of those, or discard this "
-                + "node's copy by starting it with an empty data-dir and '--recover yes'", [:])
+        guard !undecided.isEmpty else { return }
+        let partitions = undecided.map { "\($0)" }.joined(separator: ",")
+        services.log.error(Readiness.undecidedReason, ["partitions": .text(partitions)])
     }
 
     private func logAlone() {

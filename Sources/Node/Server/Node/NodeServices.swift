@@ -45,6 +45,8 @@ final class NodeServices: Sendable {
     let reclaims = Atomic<UInt64>(0)
     /// Partitions that this node does not serve because they are unverified.
     let gaps = Atomic<Int>(0)
+    /// Those of them that wait for an operator: see `MaintenanceStatus.undecidedPartitions`.
+    let undecidedPartitions = Atomic<Int>(0)
     /// Starts of this data directory after a run that had not ended in order.
     let uncleanStarts: UInt64
     /// Whether this start is one of them.

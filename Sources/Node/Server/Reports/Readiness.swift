@@ -16,6 +16,8 @@ struct Readiness {
     var space = SpaceState.ample
     /// Partitions that are not served because they are unverified.
     var gaps = 0
+    /// Those of them that wait for an operator.
+    var undecided = 0
     /// This node; nil where it does not matter.
     var node: NodeNumber?
     /// How many clients are connected, and may be.
@@ -24,6 +26,11 @@ struct Readiness {
 
     /// Loops tell once a second whether they know by what the others serve.
     static let uninformedNsMax: UInt64 = 1_500_000_000
+
+    static let undecidedReason =
+        "cannot determine whether some keys in this directory were deleted: the other "
+        + "replicas cannot read them. Repair or restore one of those, or discard this "
+        + "node's copy by starting it with an empty data-dir and '--recover yes'"
 
     /// Why requests cannot be served; nil when they can. The first that applies: what comes later
     /// may follow from it.
@@ -67,6 +74,7 @@ struct Readiness {
                 + "'disk-floor' is lowered with 'martletctl config set'"
         case .ample: break
         }
+        guard undecided == 0 else { return Self.undecidedReason }
         guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
         guard state.damageNs != nil else { return nil }
         return "data on this disk is corrupt: other replicas serve the affected keys"
@@ -109,6 +117,7 @@ extension NodeServices {
         Readiness(
             state: reachability.current, configuration: configuration.current,
             space: storage.spaceState, gaps: gaps.load(ordering: .relaxed),
+            undecided: undecidedPartitions.load(ordering: .relaxed),
             node: reachability.current.topology.member(id: nodeID)?.number,
             clients: clients.count, clientsMax: descriptors.clientsMax
         ).obstacle(nowNs: SystemClock.monotonicNs())

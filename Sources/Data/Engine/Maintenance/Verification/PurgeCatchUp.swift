@@ -117,7 +117,7 @@ struct PurgeCatchUp: MaintenanceJob {
             let watermarkMs = max(
                 fetch.source.watermarkMs, context.routing.unverified.watermarkMs(of: partition))
             if own.hasValue, own.forgetEntries(untilMs: watermarkMs, notIn: theirs.head.context) {
-                context.counters.undecidedKeys += 1
+                context.routing.unverified.setUndecided(true, partition)
                 return end(fetch, isDecided: false, &context)
             }
             store.dropPurged(of: &theirs, handle: handle, context)

@@ -165,6 +165,7 @@ struct Verification: MaintenanceJob {
             batch.sources += checks[partition]?.sources.filter { $0.peer != first } ?? []
             outbox.post(.purgeCatchUp(batch), &context)
         case .caughtUp(let partition, let source):
+            context.routing.unverified.setUndecided(false, partition)
             store.advanceWatermark(of: partition, to: source.watermarkMs, &context)
             checks[partition]?.sources.removeAll { $0.watermarkMs <= source.watermarkMs }
             review(partition, &context)

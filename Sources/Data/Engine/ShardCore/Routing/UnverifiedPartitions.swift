@@ -38,6 +38,7 @@ struct UnverifiedPartitions: Sendable {
         var watermarkMs: UInt64 = 0
         /// Whether its log has yet to be recovered from all other replicas.
         var awaitsLog: Bool
+        var isUndecided = false
     }
 
     private var states: [PartitionID: State] = [:]
@@ -102,6 +103,14 @@ struct UnverifiedPartitions: Sendable {
 
     /// The purge watermark that the partition is catching up with; 0 for none.
     func watermarkMs(of partition: PartitionID) -> UInt64 { states[partition]?.watermarkMs ?? 0 }
+
+    /// The partitions with a key that may have been purged, and that no verified replica can read.
+    /// They wait for an operator. Ascending.
+    var undecided: [PartitionID] { partitions.filter { states[$0]?.isUndecided == true } }
+
+    mutating func setUndecided(_ isUndecided: Bool, _ partition: PartitionID) {
+        states[partition]?.isUndecided = isUndecided
+    }
 
     /// Those of the other replicas that the partition has yet to be compared with.
     func awaited(_ partition: PartitionID, among others: [NodeNumber]) -> [NodeNumber] {
