@@ -8,102 +8,92 @@ internal import MartletRecords
 internal import MartletSettings
 internal import MartletStorage
 
-/// A first start with `restore`: fills the data directory from backups, before the node is anybody.
-///
-/// With the backup of one member it is that member again, whose directory was put back: the others
-/// tell it what it lacks, and no dot of what it wrote since is used again. With those of all
-/// members it founds a new cluster that has all their data, and numbers for members that none of it
-/// names.
-///
-/// A start that ends in the middle is to be repeated: nothing takes the directory for a sound one.
-struct Restoration {
+/// Fills the data directory from backups before the node starts: the I/O of a `RestorePlan`.
+final class Restoration {
     private static let stepBytes = 4 << 20
 
-    /// What a lenient restore has gone on without.
-    private final class Losses {
-        var firstReason: String?
-    }
-
+    private var plan: RestorePlan
     private let options: StorageOptions
-    /// Whether to go on without what is missing or damaged.
-    private let isLenient: Bool
     private let log: Log
-    private let losses = Losses()
     private var directory: String { options.directory }
 
-    /// - Parameter begun: called when there is something to do, which takes its time.
+    private init(_ plan: RestorePlan, _ options: StorageOptions, _ log: Log) {
+        (self.plan, self.options, self.log) = (plan, options, log)
+    }
+
+    /// - Parameter begun: called if there is something to restore, which may take long.
     static func run(
         _ configuration: Configuration, filesMax: Int, _ log: Log, begun: () -> Void
     ) throws(StartFailure) {
-        let directory = configuration.dataDirectory
-        let isUnderWay = BackupFolder.isRestoring(into: directory)
-        guard !configuration.restore.isEmpty else {
-            guard isUnderWay else { return }
-            throw StartFailure(
-                "\(directory): a restore from a backup was interrupted: start the node with "
-                    + "'restore' again, or remove the directory")
-        }
-        guard isUnderWay || !RocksDBStorage.isThere(in: directory) else {
-            return log.info("'restore' is ignored: the data directory is not empty", [:])
-        }
-        begun()
-        let restoration = Restoration(
-            options: Node.storageOptions(configuration, filesMax: filesMax),
-            isLenient: configuration.recovery.isWanted, log: log)
-        let (path, name) = split(configuration.restore)
-        if BackupFolder.isThere(in: path) { return try restoration.restoreMember(from: path, name) }
-        guard configuration.join.isEmpty else {
-            throw StartFailure(
-                "'restore': restoring all members' backups creates a new cluster: start this node "
-                    + "without 'join', then join the other nodes to it")
-        }
-        try restoration.restoreAll(from: path, name)
-    }
-
-    /// Takes `FOLDER@NAME` apart, where there is no folder of that name.
-    private static func split(_ text: String) -> (path: String, name: String?) {
-        guard !BackupFolder.exists(text), let mark = text.lastIndex(of: "@") else {
-            return (text, nil)
-        }
-        return (String(text[..<mark]), String(text[text.index(after: mark)...]))
-    }
-
-    // MARK: Errors
-
-    private static let leniency = "; '--recover yes' restores what can be read of this one"
-
-    private func choose(
-        from path: String, _ choice: () throws(BackupRefusal) -> BackupChoice
-    ) throws(StartFailure) -> BackupChoice {
-        do throws(BackupRefusal) {
-            let chosen = try choice()
-            if let defect = chosen.defect {
-                log.error("restoring from an incomplete backup", ["reason": .text(defect)])
-                losses.firstReason = defect
+        let (directory, text) = (configuration.dataDirectory, configuration.restore)
+        let state: RestorePlan.DirectoryState =
+            BackupFolder.isRestoring(into: directory)
+            ? .interrupted : RocksDBStorage.isThere(in: directory) ? .hasDatabase : .empty
+        do throws(RestorePlan.Failure) {
+            guard try RestorePlan.isNeeded(in: directory, state, isRequested: !text.isEmpty) else {
+                if text.isEmpty { return }
+                return log.info("'restore' is ignored: the data directory is not empty", [:])
             }
-            return chosen
+            begun()
+            let source = RestorePlan.Source(text, isFolder: BackupFolder.exists(text))
+            let (scope, folders) = findFolders(at: source.path)
+            let plan = try RestorePlan(
+                source, scope, BackupCatalog(BackupFolder.parts(in: folders)),
+                isLenient: configuration.recovery.isWanted, joins: !configuration.join.isEmpty)
+            let options = Node.storageOptions(configuration, filesMax: filesMax)
+            try Restoration(plan, options, log).restore(from: source.path)
         } catch {
-            throw StartFailure(
-                "'restore': \(path): \(error.reason)"
-                    + (error.isPartlyRestorable ? Self.leniency : ""))
+            throw StartFailure(error.reason)
         }
     }
 
-    /// - Parameter alternative: says which other backup there is.
-    private func failure(
-        _ error: StorageError, in choice: BackupChoice, _ alternative: String
-    ) -> StartFailure {
-        guard error.isDamage else { return StartFailure("'restore': \(error.reason)") }
-        return StartFailure(
-            "'restore': backup '\(choice.name)' cannot be restored: \(error.reason)\(alternative)"
-                + (isLenient ? "" : Self.leniency))
+    /// The members' folders in `path`, or `path` and those beside it if it is one itself.
+    private static func findFolders(at path: String) -> (RestorePlan.Scope, [String]) {
+        guard BackupFolder.isThere(in: path) else {
+            return (.cluster, BackupFolder.folders(in: path))
+        }
+        let own = BackupFolder.name(of: path)
+        let others = BackupFolder.folders(in: path + "/..").filter {
+            let other = BackupFolder.name(of: $0)
+            return other != own && BackupPart.node(ofFolder: other) != nil
+        }
+        return (.member(folder: own), [path] + others)
     }
 
-    /// Throws the error, unless it is damage that the operator has accepted.
+    private func restore(from path: String) throws(RestorePlan.Failure) {
+        let choice = plan.choice
+        if let defect = choice.defect {
+            log.error("restoring from an incomplete backup", ["reason": .text(defect)])
+        }
+        do throws(StorageError) {
+            switch plan.scope {
+            case .member:
+                let (folder, backup) = try open(choice.parts[0], at: path)
+                try checkSpace(for: plan.bytesNeeded)
+                try BackupFolder.beginRestoring(into: directory)
+                try folder.restore(backup, into: directory)
+                try BackupFolder.endRestoring(into: directory)
+                logSummary("node", choice.parts[0].node ?? 0)
+            case .cluster: logSummary("members", try merge(choice.parts, from: path))
+            }
+        } catch {
+            throw plan.failure(error.reason, isCorruption: error.isDamage)
+        }
+    }
+
+    private func logSummary(_ field: String, _ number: Int) {
+        let name = plan.choice.name
+        guard let loss = plan.firstLoss else {
+            return log.warn(plan.summary, [field: .integer(number), "name": .text(name)])
+        }
+        log.error(
+            plan.summary, [field: .integer(number), "name": .text(name), "reason": .text(loss)])
+    }
+
+    /// Throws the error, unless it is corruption that the operator has accepted.
     private func tolerate(_ error: StorageError) throws(StorageError) {
-        guard isLenient, error.isDamage else { throw error }
+        guard plan.tolerate(error.reason, isCorruption: error.isDamage) else { throw error }
         log.error("a member's backup is corrupt", ["reason": .text(error.reason)])
-        losses.firstReason = losses.firstReason ?? error.reason
     }
 
     /// Opens the part's folder and verifies the backup as `martletctl backup --check` does.
@@ -120,67 +110,11 @@ struct Restoration {
         return (folder, backup)
     }
 
-    // MARK: One member
-
-    private func restoreMember(from path: String, _ name: String?) throws(StartFailure) {
-        let own = BackupFolder.name(of: path)
-        let others = BackupFolder.folders(in: path + "/..").filter {
-            let other = BackupFolder.name(of: $0)
-            return other != own && BackupPart.node(ofFolder: other) != nil
-        }
-        let catalog = BackupCatalog(BackupFolder.parts(in: [path] + others))
-        let choice = try choose(from: path) { () throws(BackupRefusal) in
-            try catalog.chooseForMember(in: own, named: name, isLenient: isLenient)
-        }
-        let part = choice.parts[0]
-        do throws(StorageError) {
-            let (folder, backup) = try open(part, at: path)
-            try checkSpace(for: backup.bytes)
-            try BackupFolder.beginRestoring(into: directory)
-            try folder.restore(backup, into: directory)
-            try BackupFolder.endRestoring(into: directory)
-        } catch {
-            throw failure(error, in: choice, catalog.alternative(to: choice.name, in: own))
-        }
-        guard let reason = losses.firstReason else {
-            return log.warn(
-                "restore finished with one member's backup",
-                ["node": .integer(part.node ?? 0), "name": .text(choice.name)])
-        }
-        log.error(
-            "restore finished with a backup that is corrupt or incomplete: keys in its lost parts "
-                + "are missing or outdated, unless other replicas have them",
-            ["node": .integer(part.node ?? 0), "name": .text(choice.name), "reason": .text(reason)])
-    }
-
     // MARK: All members
-
-    private func restoreAll(from path: String, _ name: String?) throws(StartFailure) {
-        let catalog = BackupCatalog(BackupFolder.parts(in: BackupFolder.folders(in: path)))
-        let choice = try choose(from: path) { () throws(BackupRefusal) in
-            try catalog.chooseForCluster(named: name, isLenient: isLenient)
-        }
-        do throws(StorageError) {
-            let count = try merge(choice.parts, from: path)
-            guard let reason = losses.firstReason else {
-                return log.warn(
-                    "restore finished with all data of a cluster's backup",
-                    ["members": .integer(count), "name": .text(choice.name)])
-            }
-            log.error(
-                "restore finished with only part of a cluster's backup: keys that no other "
-                    + "member's part holds are missing or outdated",
-                ["members": .integer(count), "name": .text(choice.name), "reason": .text(reason)])
-        } catch {
-            throw failure(error, in: choice, catalog.alternative(to: choice.name))
-        }
-    }
 
     /// Makes a new database of the parts' objects. Returns how many parts could be read.
     private func merge(_ parts: [BackupPart], from path: String) throws(StorageError) -> Int {
-        // All that is kept, and one member's backup beside it.
-        let sizes = parts.map { UInt64($0.bytes) }
-        try checkSpace(for: sizes.reduce(0, +) + (sizes.max() ?? 0))
+        try checkSpace(for: plan.bytesNeeded)
         try BackupFolder.beginRestoring(into: directory)
         let storage = try RocksDBStorage(options)
         defer { storage.close() }
@@ -254,7 +188,7 @@ struct Restoration {
         for family in [Family.objects, .hints] {
             var start: [UInt8]? = []
             while let from = start {
-                var batches: [[Record]] = [[]]
+                var objects: [Record] = []
                 var damage: StorageError?
                 let end = try source.scanReadable(
                     family, from: from, to: nil, limits: limits,
@@ -263,23 +197,18 @@ struct Restoration {
                     let record = Record(
                         key: RecordReading.copy(of: key), value: RecordReading.copy(of: value))
                     do throws(DecodingError) {
-                        guard let object = try BackupFolder.object(in: family, record) else {
-                            return true
+                        if let object = try BackupFolder.object(in: family, record) {
+                            objects.append(object)
                         }
-                        // Hints for the next node start over at the lowest key.
-                        if let last = batches.last?.last,
-                            !last.key.lexicographicallyPrecedes(object.key)
-                        {
-                            batches.append([])
-                        }
-                        batches[batches.count - 1].append(object)
                     } catch {
                         damage = .corrupt(reason: "\(path): a record cannot be decoded: \(error)")
                     }
                     return true
                 }
                 if let damage { try tolerate(damage) }
-                for batch in batches { try body(try whole(batch, in: source, of: path)) }
+                for batch in RestorePlan.batches(of: objects, key: \.key) {
+                    try body(try whole(batch, in: source, of: path))
+                }
                 if case .more(let next) = end { start = next } else { start = nil }
             }
         }
