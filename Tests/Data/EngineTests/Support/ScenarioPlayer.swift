@@ -12,7 +12,7 @@ import MartletRESP
 ///
 ///     cluster [nodes=3] [n=3] [shards=1] [wal-sync=always|relaxed] [cache=BYTES] [actors=50]
 ///             [drift=MS] [hint-bytes=BYTES] [hint-age=MS] [level=1]
-///             [show=messages,control,storage,hints]
+///             [linearizable=PREFIX] [show=messages,control,storage,hints]
 ///     NODE COMMAND… [r=2 w=2 pr=0 pw=0 dw=0 timeout=1000] [as NAME]
 ///                                 a client's command; NAME is then the context it was answered
 ///                                 with, and is written <NAME> in later commands; '' is an empty
@@ -102,6 +102,7 @@ struct ScenarioPlayer {
     private mutating func makeCluster(_ words: ArraySlice<String>) throws {
         var options = Cluster.Options()
         var topics: Trace.Topics = .replies
+        var linearizable: [UInt8]?
         for word in words {
             let parts = word.split(separator: "=").map(String.init)
             guard parts.count == 2 else { throw misuse([word]) }
@@ -115,6 +116,9 @@ struct ScenarioPlayer {
             case "hint-bytes": options.hintBytesMax = try number(parts, 1)
             case "hint-age": options.hintAgeMsMax = UInt64(try number(parts, 1))
             case "level": options.featureLevel = FeatureLevel(rawValue: UInt8(try number(parts, 1)))
+            case "linearizable":
+                linearizable = Array(parts[1].utf8)
+                (options.featureLevel, options.comparesTrees) = (.highest, true)
             case "drift": options.driftMsMax = UInt64(try number(parts, 1))
             case "show":
                 let names = parts[1].split(separator: ",")
@@ -126,6 +130,12 @@ struct ScenarioPlayer {
             }
         }
         cluster = try Cluster(options)
+        if let prefix = linearizable {
+            cluster.governance.propose(
+                .setKeyspace(prefix: prefix, Quorums(), mode: .mode(.linearizable)), at: 1)
+            // The mode changes once the replicas have been compared.
+            cluster.wait(ms: 10_000)
+        }
         cluster.trace.topics = topics
     }
 

@@ -100,6 +100,8 @@ struct KeyLocks: Sendable {
 
     /// Returns false for a duplicate.
     mutating func add(_ lock: Lock, on key: ObjectKey) -> Bool {
+        invariant(!lock.isGranted, "a lock was granted before it was queued")
+        invariant(locks.isEmpty == (count == 0), "the lock count does not match the table")
         var lock = lock
         lastSequence += 1
         lock.sequence = lastSequence
@@ -117,6 +119,7 @@ struct KeyLocks: Sendable {
         guard let index = all.firstIndex(where: { $0.owner == owner }) else { return nil }
         count -= 1
         if all[index].claim != nil { claimCount -= 1 }
+        invariant(0 <= claimCount && claimCount <= count, "a lock was released twice")
         return all.remove(at: index)
     }
 
@@ -162,6 +165,8 @@ extension [KeyLocks.Lock] {
         for index in indices {
             if injected(.sharesExclusiveLocks) { isTaken = false }
             let mustWait = self[index].isExclusive && exchange(&isTaken, with: true)
+            invariant(
+                !mustWait || !self[index].isGranted, "an exclusive lock was granted out of turn")
             guard !mustWait, !self[index].isGranted else { continue }
             self[index].isGranted = true
             granted.append(self[index])

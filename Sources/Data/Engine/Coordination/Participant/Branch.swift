@@ -13,9 +13,7 @@ struct Branch: Sendable {
     let nowMs: UInt64
     let startedNs: UInt64
     var expiresNs: UInt64
-    /// Whether the driver has its record, and may commit that through any node.
-    var isPrepared = false
-    /// The record, from then on.
+    /// Its writes, once it is prepared.
     var record: [UInt8]?
     var isRecovering = false
     /// Of all its writes.
@@ -31,6 +29,8 @@ struct Branch: Sendable {
     static let countedReplySizeMin = 1024
 
     var key: ObjectKey { staged.entry.key }
+    /// Whether the driver has its record, and may commit that through any node.
+    var isPrepared: Bool { record != nil }
     var hasWrites: Bool { staged.lastDot != nil }
 
     /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.

@@ -119,6 +119,7 @@ extension Coordination {
         _ request: Request, partOf command: String, on branch: inout Branch,
         _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
+        invariant(!branch.isPrepared, "a prepared branch cannot change")
         // A block's commands arrive in batches, so the driver's check of the limit comes too late.
         let isInBlock = command == "exec"
         if isInBlock, branch.repliedBytes > TransactionStep.repliesBytesMax,
@@ -183,9 +184,10 @@ extension Coordination {
     }
 
     static func prepare(_ branch: inout Branch) -> Reply {
+        invariant(!branch.isPrepared, "a branch was prepared twice")
         guard branch.hasWrites else { return .null }
         let record = ReplicaStore.record(of: branch.staged)
-        (branch.isPrepared, branch.record) = (true, record)
+        branch.record = record
         return record.count <= TransactionStep.recordsSizeMax ? .bulk(record) : .integer(0)
     }
 
@@ -264,6 +266,7 @@ extension Coordination {
         guard let branch = branches.removeValue(forKey: key) else {
             fatalError("no branch is open")
         }
+        invariant(branch.isPrepared || !branch.isRecovering, "an unprepared branch was recovered")
         store.endStaging(branch.staged, mayBeMerged: mayCommit && branch.isPrepared)
         release(branch.locks, on: key, &store, &context)
     }

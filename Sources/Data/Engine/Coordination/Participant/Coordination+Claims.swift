@@ -202,6 +202,7 @@ extension Coordination {
 
     /// Has the lock's transaction decided and finished by this node, before the lock goes.
     mutating func recover(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext) {
+        invariant(lock.isGranted, "only a granted lock needs recovery")
         guard let id = lock.claim?.id, !lock.isRecovering else { return }
         let endNs = context.now.monotonicNs + Self.recoveryNsMax
         keyLocks.update(on: key) {

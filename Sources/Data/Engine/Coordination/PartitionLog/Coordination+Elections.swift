@@ -61,6 +61,7 @@ extension Coordination {
         guard let election = logs.all[index].candidate, let ballot = election.ballot,
             let adopted = election.adopted
         else { return }
+        invariant(logs.all[index].state == nil, "an earlier leadership has not ended")
         context.counters.logElections += 1
         logs.lastSerial += 1
         logs.all[index].candidate = nil

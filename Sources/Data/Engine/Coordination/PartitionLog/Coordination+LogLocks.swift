@@ -33,6 +33,7 @@ extension Coordination {
         guard isDriverPresent(claim.id.driver, since: command.arrivedNs, context) else {
             return respond(to: command.request.origin, TransactionStep.lost, &context)
         }
+        invariant(logs.all[partition.index].state?.locks[key] == nil, "the key is locked already")
         context.counters.branches += 1
         let expiresNs = context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000
         let branch = Branch(
@@ -152,7 +153,8 @@ extension Coordination {
         guard var state = logs.all[partition.index].state.take() else {
             fatalError("it does not lead")
         }
-        state.locks[lock.key] = nil
+        let released = state.locks.removeValue(forKey: lock.key)
+        invariant(released?.id == lock.id, "the transaction does not hold the lock")
         if let place = state.intents.lastIndex(where: { $0.key == lock.key && $0.id == lock.id }) {
             if let entry {
                 state.intents[place].successor = (entry, true)
@@ -170,6 +172,7 @@ extension Coordination {
     private mutating func recover(
         _ lock: LeaderState.Lock, _ partition: PartitionID, _ context: inout ShardContext
     ) {
+        invariant(lock.isPrepared, "only a prepared lock needs recovery")
         context.counters.recoveries += 1
         logs.all[partition.index].state?.locks[lock.key]?.expiresNs =
             context.now.monotonicNs + Self.recoveryPauseNs

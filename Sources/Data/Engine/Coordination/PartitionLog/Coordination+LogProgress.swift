@@ -21,6 +21,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> UInt64 {
         let index = partition.index
+        invariant(logs.all[index].leader != nil, "only a leader creates entries")
         logs.all[index].replica.append(entry, sinceNs: sinceNs ?? context.now.monotonicNs, &context)
         logs.bytes += entry.size
         context.batches.noteStore()

@@ -65,6 +65,7 @@ struct LogLeader: Sendable {
 
     /// Continues with other replicas. The caller appends the entry `index` for them.
     mutating func follow(_ next: LogQuorum, from index: UInt64) {
+        invariant(index > settling, "a new quorum needs a new entry")
         (quorum, settling) = (next, index)
         members = next.members.map { node in members.first { $0.node == node } ?? Member(node: node)
         }
@@ -133,6 +134,7 @@ struct LogLeader: Sendable {
         _ replica: LogReplica, counter: UInt64, isRead: Bool = false, _ context: inout ShardContext,
         to isDue: (Member, _ isAnswered: Bool) -> Bool
     ) {
+        invariant(replica.promised == ballot, "a leader has promised another ballot")
         var append = LogMessage.Append()
         (append.ballot, append.round, append.counter) = (ballot, round + 1, counter)
         (append.base, append.commit) = (replica.base, replica.applied)
@@ -200,6 +202,7 @@ struct LogLeader: Sendable {
 
     /// Commits what a quorum has stored, and confirms the rounds that it has answered.
     mutating func review(_ replica: inout LogReplica, nowNs: UInt64) {
+        invariant(replica.accepted == ballot, "a leader has the log of another ballot")
         let before = (replica.commit, confirmedRound)
         replica.commit(through: reached(\.known.stored))
         confirmedRound = max(confirmedRound, reached(\.known.round))

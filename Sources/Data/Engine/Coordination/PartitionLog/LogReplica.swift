@@ -38,7 +38,10 @@ struct LogReplica: Sendable {
     var last: UInt64 { base + UInt64(slots.count) }
     var count: Int { slots.count }
 
-    func entries(after index: UInt64) -> [LogEntry] { slots[Int(index - base)...].map(\.entry) }
+    func entries(after index: UInt64) -> [LogEntry] {
+        invariant(base <= index && index <= last, "the index is outside the log")
+        return slots[Int(index - base)...].map(\.entry)
+    }
 
     /// The keys of its writes; some more than once.
     var writtenKeys: [PeerKey] {
@@ -136,7 +139,10 @@ struct LogReplica: Sendable {
     }
 
     /// Makes `takeDue` return the entries again that could not be applied.
-    mutating func retry() { started = applied }
+    mutating func retry() {
+        started = applied
+        checkInvariants()
+    }
 
     /// Has the key's applied writes applied again. Returns the last one's index, if there is any.
     mutating func reapply(_ key: PeerKey) -> UInt64? {
@@ -154,6 +160,14 @@ struct LogReplica: Sendable {
     private mutating func advanceApplied() {
         while applied < commit, slots[Int(applied - base)].progress == .applied { applied += 1 }
         started = max(started, applied)
+        checkInvariants()
+    }
+
+    private func checkInvariants() {
+        invariant(base <= applied && applied <= started, "the applied index is out of range")
+        invariant(started <= commit, "an uncommitted entry is being applied")
+        invariant(commit - base <= slots.count, "the commit index is past the end of the log")
+        invariant(slots.isEmpty == (bytes == 0), "the log's size does not match its entries")
     }
 
     // MARK: Startup and splits

@@ -36,6 +36,7 @@ struct PartitionLog: Sendable {
     @inline(__always)
     mutating func update(_ body: (inout LogLeader, inout LogReplica) -> Void) {
         guard var current = leader.take() else { return }
+        invariant(candidate == nil, "a leader is also a candidate")
         body(&current, &replica)
         leader = current
     }
@@ -76,8 +77,8 @@ struct PartitionLogs: Sendable {
     var reads: [UInt64: (key: ObjectKey, serial: UInt64)] = [:]
     var lastSerial: UInt64 = 0
     /// Of all held replies, and all locks.
-    var replyCount = 0
-    var lockCount = 0
+    var replyCount = 0 { didSet { invariant(replyCount >= 0, "a held reply was sent twice") } }
+    var lockCount = 0 { didSet { invariant(lockCount >= 0, "a lock was released twice") } }
     /// The size of the active logs at the last tick, plus what this node has appended since.
     var bytes = 0
     /// Committed writes that could not be applied.
