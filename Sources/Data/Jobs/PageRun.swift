@@ -28,12 +28,8 @@ final class PageRun {
     private let startNs: UInt64
 
     private let holding: Holding
-    private var quorums: [ScanQuorum] = []
-    /// The replicas in the order in which they are asked.
-    private var untried: [NodeNumber] = []
-    private var asked: [NodeNumber] = []
+    private var replicas = ScanReplicas([], asking: [])
     private var differences: [(node: NodeNumber, difference: PageDifference)] = []
-    private var failure: Reply?
 
     init(_ request: PageRequest, _ service: PageService, done: @escaping (Reply) -> Void) {
         (self.request, self.service, self.done) = (request, service, done)
@@ -63,42 +59,35 @@ final class PageRun {
     /// Each replica asks the one after it first, which spreads the checks like the pages.
     private func chooseReplicas() {
         guard !spec.isFast else { return }
-        quorums = host.rules.quorumsOfScan(
+        var quorums = host.rules.quorumsOfScan(
             service.settings.consistency, holding, prefix: spec.prefix)
         let row = Array(holding.row)
         let own = row.firstIndex(of: host.number) ?? 0
         let others = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)
-        untried = others.filter { !service.isSlow($0) } + others.filter(service.isSlow)
+        let nodes = others.filter { !service.isSlow($0) } + others.filter(service.isSlow)
         // Followers apply a log's writes after they are acknowledged.
         if host.topology.linearizable.isUsed,
             let leader = row.first(where: { $0 == host.number || others.contains($0) })
         {
             quorums.insert(ScanQuorum(needed: 1, of: [leader]), at: 0)
         }
+        replicas = ScanReplicas(quorums, asking: nodes, answered: [host.number])
     }
 
     private func check(_ page: JobPage) {
-        let agreed = [host.number] + differences.map(\.node)
-        for quorum in quorums {
-            while quorum.count(among: agreed + asked) < quorum.needed, failure == nil {
-                guard let index = untried.firstIndex(where: quorum.nodes.contains) else {
-                    failure = .error("NOQUORUM", .notDone, "too few replicas can be read")
-                    break
-                }
-                ask(untried.remove(at: index), about: page)
-            }
+        while let node = replicas.next() { ask(node, about: page) }
+        guard replicas.inFlight.isEmpty else { return }
+        guard replicas.hasQuorums else {
+            return done(.error("NOQUORUM", .notDone, "too few replicas can be read"))
         }
-        guard asked.isEmpty else { return }
-        if let failure { done(failure) } else { resolve(page) }
+        resolve(page)
     }
 
     private func ask(_ node: NodeNumber, about page: JobPage) {
         let share = holding.share(readAt: node)
         let check = PageRequest.Check(share: share?.id ?? 0, digests: page.digests(of: share))
         let words = PageRequest(spec, page.covered, check: check).words
-        asked.append(node)
         host.askLater(node, words, timeoutMs: Self.checkTimeoutMs) { [self] reply in
-            asked.removeAll { $0 == node }
             if reply == nil { service.noteSilent(node) }
             if case .bulk(let bytes) = reply, let found = try? PageDifference(decoding: bytes),
                 found.next.map({ $0 > page.positions.lowerBound }) ?? true
@@ -106,6 +95,7 @@ final class PageRun {
                 differences.append((node, found))
                 cut(before: found.next)
             }
+            replicas.noteResponse(from: node, hasSucceeded: differences.last?.node == node)
             self.check(page)
         }
     }

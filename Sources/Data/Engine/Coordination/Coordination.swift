@@ -48,11 +48,7 @@ struct Coordination: Sendable {
     var keyLocks = KeyLocks()
     /// The locks that running transactions keep. Looked up and never iterated.
     var keptLocks: [ObjectKey: HeldLocks] = [:]
-    /// The keys that `Transaction`s hold through this shard. Looked up, or iterated in sorted
-    /// order.
-    var branches: [ObjectKey: Branch] = [:]
-    /// When each peer last became unreachable. Looked up and never iterated.
-    var driversLostNs: [NodeNumber: UInt64] = [:]
+    var branches = Branches()
     var logs = PartitionLogs()
     var recentClaims = RecentClaims()
     var startupLinks = StartupLinks()
@@ -144,7 +140,7 @@ struct Coordination: Sendable {
         reads.latencies.add(node)
         forwarding.latencies.add(node)
         forwarding.clocks.forget(node)
-        noteLogsReachable(node, context.routing.partitioning)
+        logs.noteReachable(node, context.routing.partitioning)
         gate.noteLinkOpened(to: node, &context)
         if startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs) {
             recentClaims.noteStart(nowMs: context.now.wallMs)
@@ -315,7 +311,7 @@ extension Coordination: InFlightRequests {
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
             writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
-            sortedBranches.map(\.locks.replicas.view.epoch).min() ?? .max)
+            branches.all.map(\.locks.replicas.view.epoch).min() ?? .max)
     }
 
     var replicaSets: [ReplicaSet] {
@@ -328,8 +324,8 @@ extension Coordination: InFlightRequests {
         return writes.rounds.least {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }
-            <= min(startedNs, .max - 1) || isLogging(in: positions, startedNs: startedNs)
-            || sortedBranches.contains {
+            <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
+            || branches.all.contains {
                 $0.startedNs <= startedNs && positions.contains($0.key.position)
             }
     }

@@ -37,7 +37,7 @@ extension DataPlane {
     private mutating func finishLoad(_ report: LoadResult) {
         deliver(report)
         if case .failed(.unreadable) = report.outcome {
-            coordination.reapplyLog(to: report.key, &context)
+            coordination.logs.reapply(to: report.key, &context)
             let deadlineNs = coordination.firstDeadlineNs(
                 of: store.waitersAwaitingRepair(of: report.key))
             maintenance.repair(report.key, until: deadlineNs, &store, &context)

@@ -110,7 +110,7 @@ public struct DataPlane: Sendable {
         case .unverifiedFound(let names): maintenance.noteUnverified(names, &store, &context)
         case .rolledBack: maintenance.noteRollback(&store, &context)
         case .corruptionFound(let partitions, let keys):
-            for partition in partitions { coordination.distrustStore(of: partition, &context) }
+            for partition in partitions { coordination.logs.distrustStore(of: partition, &context) }
             maintenance.noteCorruption(in: partitions, keys: keys, &store, &context)
         case .maintenanceSettingsChanged(let periodNs, let scrubNs, let purgeRestNs):
             maintenance.configure(
@@ -177,7 +177,7 @@ public struct DataPlane: Sendable {
         // A stalled process closes no connection.
         if liveness == .dead { noteLost(on: node) }
         if liveness == .alive {
-            coordination.noteLogsReachable(node, context.routing.partitioning)
+            coordination.logs.noteReachable(node, context.routing.partitioning)
             maintenance.noteReachable(node, &store, &context)
         }
     }

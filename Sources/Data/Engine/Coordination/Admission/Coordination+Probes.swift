@@ -47,8 +47,8 @@ extension Coordination {
             let partition = context.routing.partition(of: request.key)
             let pending = logs.all[partition.index].state?.pending[request.key]
             var staged = store.copyForLog(handle, as: pending?.object)
-            stage(.probe, in: &staged, nowMs: nowMs, &context)
-            let index = log(staged, partition, &store, &context)
+            logs.stage(.probe, in: &staged, nowMs: nowMs, &context)
+            let index = logs.log(staged, partition, &store, &context)
             hold(.ok, to: probe, until: index, isWrite: true, partition, &context)
             return .wait(.retry)
         }

@@ -6,8 +6,7 @@ internal import MartletRecords
 /// The replica's side of locks. A peer's lock request is a digest check that is served when the
 /// lock is granted, so the response shows what the previous holder has written.
 extension Coordination {
-    /// The longest lease. It bounds how long a stalled coordinator delays others.
-    static let leaseMsMax: UInt32 = 2000
+
     /// Locks per command that this shard may have in flight: several peers may each be as busy.
     private static let locksPerCommandMax = 4
     private static let lastRequestsNs: UInt64 = 100_000_000
@@ -24,26 +23,21 @@ extension Coordination {
             return context.refuse(id, .overloaded, link)
         }
         // The last requests of a node that has failed can arrive after its locks were dropped.
-        if !context.routing.canReach(check.node), let lostNs = driversLostNs[check.node],
+        if !context.routing.canReach(check.node), let lostNs = branches.driversLostNs[check.node],
             context.now.monotonicNs < lostNs + Self.lastRequestsNs
         {
             return context.refuse(id, .locked, link)
         }
         var lock = KeyLocks.Lock(
             owner: KeyLocks.Owner(round: id, link: link), mode: mode,
-            expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now), check: check)
+            expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now),
+            check: check)
         // The arbiter may have failed after the request was sent.
         lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
         guard keyLocks.admits(lock, on: key) else { return context.refuse(id, .locked, link) }
         guard keyLocks.add(lock, on: key) else { return }
         if mode.claim != nil { notices.post(.claimArrived(key), &context) }
         grantLocks(on: key, &store, &context)
-    }
-
-    /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
-    static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
-        let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
-        return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
     }
 
     /// Releases a lock, or withdraws a request for one.
@@ -83,7 +77,7 @@ extension Coordination {
         for (key, lock) in keyLocks.expired(nowNs: context.now.monotonicNs) {
             if lock.claim == nil, keyLocks.claimsEndNs(on: key) != nil {
                 // It waits for a transaction, and its lease starts afterwards.
-                renewLocks(on: key, context.now)
+                keyLocks.renew(on: key, context.now)
             } else if lock.claim != nil, lock.isGranted, !lock.isRecovering {
                 context.counters.lockTimeouts += 1
                 recover(lock, on: key, &context)

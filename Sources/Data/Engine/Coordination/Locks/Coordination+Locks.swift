@@ -160,7 +160,7 @@ extension Coordination {
             }
             let lock = KeyLocks.Lock(
                 owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
-                expiresNs: Self.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
+                expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
             guard keyLocks.admits(lock, on: round.key) else {
                 notices.post(.ownLockRefused(round: id), &context)
                 continue

@@ -62,6 +62,9 @@ struct KeyLocks: Sendable {
         }
     }
 
+    /// The longest lease. It bounds how long a stalled coordinator delays others.
+    private static let leaseMsMax: UInt32 = 2000
+
     /// Each key's locks in order of arrival; never empty. Looked up, or iterated in sorted order.
     private var locks: [ObjectKey: [Lock]] = [:]
     private var lastSequence: UInt64 = 0
@@ -131,6 +134,18 @@ struct KeyLocks: Sendable {
             firstExpiryNs = min(firstExpiryNs, all[index].expiresNs)
         }
         locks[key] = all
+    }
+
+    /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
+    static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
+        let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
+        return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
+    }
+
+    /// Restarts the leases of the locks that belong to no transaction.
+    mutating func renew(on key: ObjectKey, _ now: Now) {
+        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
+        update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
     /// Grants the key's locks that need not wait any longer, and returns them.

@@ -23,6 +23,8 @@ struct Branch: Sendable {
     /// What the replies to the commands of a `MULTI` block have taken.
     var repliedBytes = 0
 
+    /// A prepared branch may never hear from its driver once its key has moved or its node stops.
+    static let shortLeaseNs: UInt64 = 300_000_000
     /// A script can write one key any number of times. Later events are dropped.
     static let eventsMax = 1 << 14
     /// Shorter replies are left to the driver, which may still have room for them.

@@ -16,8 +16,6 @@ extension Coordination {
     static let claimCheckNs: UInt64 = 100_000_000
     /// Locks go after this long even if their transaction could not be recovered.
     private static let recoveryNsMax: UInt64 = 4_000_000_000
-    /// A prepared branch may never hear from its driver once its key has moved or its node stops.
-    static let shortLeaseNs: UInt64 = 300_000_000
 
     // MARK: Other commands
 
@@ -131,7 +129,7 @@ extension Coordination {
         _ claim: TransactionClaim, on key: ObjectKey, _ context: inout ShardContext
     ) {
         if claim.mayWrite { recentClaims.note(key, nowMs: context.now.wallMs) }
-        renewLocks(on: key, context.now)
+        keyLocks.renew(on: key, context.now)
         guard let queue = queues.queue(of: key), case .reading(let id) = queues[queue].state else {
             return
         }
@@ -140,11 +138,6 @@ extension Coordination {
             let waitNs = Self.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
             round.locks.untilNs = max(round.locks.untilNs, nowNs + waitNs)
         }
-    }
-
-    mutating func renewLocks(on key: ObjectKey, _ now: Now) {
-        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
-        keyLocks.update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
     /// Whether an arbiter has not taken the lock of a round that involves a transaction. The
@@ -219,7 +212,7 @@ extension Coordination {
         _ id: TransactionID, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         unlockLogs(of: id, &context)
-        for branch in sortedBranches where branch.id == id {
+        for branch in branches.all where branch.id == id {
             endBranch(of: branch.key, mayCommit: true, &store, &context)
         }
         for (key, lock) in keyLocks.all where lock.claim?.id == id && lock.isRecovering {
@@ -232,13 +225,12 @@ extension Coordination {
     mutating func expireBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         guard !branches.isEmpty else { return }
         let nowNs = context.now.monotonicNs
-        for branch in sortedBranches where branch.expiresNs <= nowNs {
+        for branch in branches.all where branch.expiresNs <= nowNs {
             guard branch.isPrepared, !branch.isRecovering else {
                 endBranch(of: branch.key, mayCommit: true, &store, &context)
                 continue
             }
-            branches[branch.key]?.isRecovering = true
-            branches[branch.key]?.expiresNs = nowNs + Self.recoveryNsMax
+            branches.beginRecovery(of: branch.key, untilNs: nowNs + Self.recoveryNsMax)
             context.effects.append(.recoverTransaction(branch.id))
         }
     }
@@ -246,9 +238,9 @@ extension Coordination {
     mutating func dropBranches(
         ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        driversLostNs[node] = context.now.monotonicNs
-        expireLogLocks { $0.driver == node }
-        for branch in sortedBranches where branch.id.driver == node && !branch.isPrepared {
+        branches.driversLostNs[node] = context.now.monotonicNs
+        logs.expireLocks { $0.driver == node }
+        for branch in branches.all where branch.id.driver == node && !branch.isPrepared {
             endBranch(of: branch.key, mayCommit: false, &store, &context)
         }
     }
@@ -259,35 +251,24 @@ extension Coordination {
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         guard change.isFlush || !change.isMove else { return }
-        for branch in sortedBranches where change.concerns(branch.key.position) {
+        for branch in branches.all where change.concerns(branch.key.position) {
             // Its transaction may still commit, and must keep its locks until then.
             if change.onlyReorders(branch.key.position) { continue }
             endBranch(of: branch.key, mayCommit: true, &store, &context)
         }
     }
 
-    /// A node that has ceased to be a primary refuses the commit, so its branch may never end.
-    mutating func shortenBranches(where isConcerned: (Position) -> Bool, _ now: Now) {
-        for branch in sortedBranches where isConcerned(branch.key.position) {
-            shortenLease(of: branch, now)
-        }
-    }
-
     /// Peers send no steps to a node that is stopping, so their branches would delay the stop and
     /// keep their keys locked for the whole lease.
     mutating func abandonPeersBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        expireLogLocks { [own = context.routing.node] in $0.driver != own }
-        for branch in sortedBranches where branch.id.driver != context.routing.node {
+        logs.expireLocks { [own = context.routing.node] in $0.driver != own }
+        for branch in branches.all where branch.id.driver != context.routing.node {
             if branch.isPrepared {
-                shortenLease(of: branch, context.now)
+                branches.shortenLease(of: branch, context.now)
             } else {
                 endBranch(of: branch.key, mayCommit: false, &store, &context)
             }
         }
     }
 
-    private mutating func shortenLease(of branch: Branch, _ now: Now) {
-        guard !branch.isRecovering else { return }
-        branches[branch.key]?.expiresNs = min(branch.expiresNs, now.monotonicNs + Self.shortLeaseNs)
-    }
 }

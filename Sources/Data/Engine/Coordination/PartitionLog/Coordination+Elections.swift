@@ -29,22 +29,9 @@ extension Coordination {
         guard candidate.isReachable(context.routing) else { return false }
         logs.all[index].candidate = candidate
         logs.activate(partition)
-        solicit(partition, &context)
+        logs.all[partition.index].solicit(&context)
         advanceElection(partition, &store, &context)
         return true
-    }
-
-    /// Sends the current phase's request to those that have not responded.
-    mutating func solicit(_ partition: PartitionID, _ context: inout ShardContext) {
-        guard let candidate = logs.all[partition.index].candidate else { fatalError("no election") }
-        logs.all[partition.index].candidate?.sentNs = context.now.monotonicNs
-        // A ballot must not be used again after a restart.
-        let hold = candidate.ballot == nil ? Hold.none : context.holdForSync()
-        for node in candidate.awaited where context.routing.canReach(node) {
-            context.send(
-                candidate.ballot.map { .prepare($0) } ?? .canvass,
-                about: logs.all[partition.index].replica.positions, to: node, after: hold)
-        }
     }
 
     mutating func advanceElection(
@@ -54,9 +41,9 @@ extension Coordination {
         let promised = logs.all[index].replica.promised
         if let ballot = logs.all[index].candidate?.chooseBallot(above: promised, context) {
             logs.all[index].replica.promise(ballot, &context)
-            let own = makePromise(partition, context)
+            let own = logs.makePromise(partition, context)
             logs.all[index].candidate?.note(own, from: context.routing.node)
-            solicit(partition, &context)
+            logs.all[partition.index].solicit(&context)
         }
         guard let election = logs.all[index].candidate, let ballot = election.ballot,
             let adopted = election.adopted
@@ -71,21 +58,8 @@ extension Coordination {
         let state = LeaderState(serial: logs.lastSerial, adopted: adopted, context)
         logs.all[index].state = state
         logs.lockCount += state.locks.count
-        append(.empty, to: partition, &context)
+        logs.append(.empty, to: partition, &context)
         if injected(.servesBeforeEmptyEntry) { wakeLog(partition, &context) }
-    }
-
-    func makePromise(_ partition: PartitionID, _ context: borrowing ShardContext)
-        -> LogMessage.Promise
-    {
-        let replica = logs.all[partition.index].replica
-        var promise = LogMessage.Promise()
-        (promise.ballot, promise.accepted) = (replica.promised, replica.accepted)
-        (promise.base, promise.entries) = (replica.base, replica.entries(after: replica.base))
-        (promise.counter, promise.isDoubtful) = (
-            logs.counter, context.routing.doubtsLog(of: partition)
-        )
-        return promise
     }
 
     /// Another node wants to lead. A leader responds when it has ended its requests.

@@ -60,7 +60,7 @@ extension Coordination {
                     Delta(head: delta.head, headRecord: nil), into: handle, .fetched, &context)
             }
             context.work.noteStored(bytes: write.record.count)
-            if refusal == nil { retractExpiry(avertedBy: write, &store, context) }
+            if refusal == nil { logs.retractExpiry(avertedBy: write, &store, context) }
             finish(write, isApplied: refusal == nil, &context)
         case .incomplete where !hasMergedSources: finish(write, isApplied: false, &context)
         case .incomplete: fetchCells(for: write, handle, &store, &context)
@@ -69,16 +69,6 @@ extension Coordination {
             context.counters.corruptRecords += 1
             finish(write, isApplied: true, &context)
         }
-    }
-
-    private mutating func retractExpiry(
-        avertedBy write: LoggedWrite, _ store: inout ReplicaStore, _ context: borrowing ShardContext
-    ) {
-        let index = context.routing.partition(of: write.key).index
-        guard logs.all[index].replica.accepted == write.ballot,
-            let expiry = logs.all[index].state?.avertedExpiries.removeValue(forKey: write.index)
-        else { return }
-        store.expiries.retract(expiry)
     }
 
     /// What a patch builds on has left the log, so a majority stores it.
@@ -124,19 +114,6 @@ extension Coordination {
             stepDown(from: partition, forNs: 0, &context)
         }
         finish(write, isApplied: true, &context)
-    }
-
-    /// The key's record is unreadable. Its repair may miss writes that are still in the log, since
-    /// the other replicas may not have applied them yet.
-    mutating func reapplyLog(to key: ObjectKey, _ context: inout ShardContext) {
-        let partition = context.routing.partition(of: key)
-        guard !logs.all.isEmpty,
-            let last = logs.all[partition.index].replica.reapply(PeerKey(key))
-        else { return }
-        logs.activate(partition)
-        if logs.all[partition.index].state?.pending[key] == nil {
-            logs.all[partition.index].state?.pending[key] = (nil, last)
-        }
     }
 
     /// An entry that was not applied is tried again at the next tick.

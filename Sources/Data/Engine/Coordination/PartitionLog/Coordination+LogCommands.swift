@@ -18,8 +18,7 @@ extension Coordination {
     private static let leaderSearchNs: UInt64 = 800_000_000
     /// A node that has refused a command gets none for so long.
     static let refusalNs: UInt64 = 100_000_000
-    /// An earlier primary that was heard as leader within this time is not challenged.
-    private static let incumbencyNs: UInt64 = 300_000_000
+
     /// A key whose counter is ten years ahead got it from a client, in another mode.
     private static let counterLeadMsMax: UInt64 = 3650 * 86_400_000
 
@@ -34,7 +33,7 @@ extension Coordination {
         if access.isDraining, request.locking != .exempt, !request.isPartOfSlotTransaction {
             // The change may be waiting for another key of its transaction.
             guard request.locking == .claims,
-                context.now.monotonicNs >= command.arrivedNs + Self.shortLeaseNs
+                context.now.monotonicNs >= command.arrivedNs + Branch.shortLeaseNs
             else { return .wait(.retry) }
             respond(to: request.origin, TransactionStep.lost, &context)
             return .done
@@ -46,7 +45,7 @@ extension Coordination {
         }
         let partition = context.routing.partition(of: request.key)
         logs.prepare(context.routing.partitioning)
-        if hasLock(for: request, partition) {
+        if logs.hasLock(for: request, partition) {
             return continueLock(command, partition, &store, &context)
         }
         if let step = findLeader(for: command, partition, &store, &context) { return step }
@@ -145,22 +144,13 @@ extension Coordination {
         } else {
             let replicas = context.routing.logReplicas(of: partition)
             guard mayLead(partition, replicas, &context),
-                hasRole || !hasIncumbent(partition, replicas, context)
+                hasRole || !logs.all[partition.index].hasIncumbent(replicas, context)
             else {
                 refuse(request, CoordinationError.noLeader, .notReplica, &context)
                 return .done
             }
         }
         return hasRole || campaign(for: partition, &store, &context) ? nil : .wait(.retry)
-    }
-
-    private func hasIncumbent(
-        _ partition: PartitionID, _ replicas: ReplicaSet, _ context: borrowing ShardContext
-    ) -> Bool {
-        guard let (node, atNs) = logs.all[partition.index].heard, context.routing.canReach(node),
-            let place = replicas.primaryPlace(of: node), let own = replicas.own
-        else { return false }
-        return place < own && context.now.monotonicNs < atNs + Self.incumbencyNs
     }
 
     // MARK: Evaluating
@@ -173,7 +163,7 @@ extension Coordination {
         let (request, index) = (command.request, partition.index)
         let mayWrite = request.operation.kind != .read
         let pending = logs.all[index].state?.pending[request.key]
-        guard pending.map({ $0.object != nil }) ?? true, !mayWrite || !isLogFull(partition) else {
+        guard pending.map({ $0.object != nil }) ?? true, !mayWrite || !logs.all[index].isFull else {
             return .wait(logs.all[index].line)
         }
         guard !mayWrite || logs.bytes < limits.bytes else {
@@ -191,7 +181,7 @@ extension Coordination {
             return .wait(line)
         }
         guard let handle = found else { return .load(ofHints: false) }
-        guard pending != nil || isCurrent(request.key, partition, &context) else {
+        guard pending != nil || logs.isCurrent(request.key, partition, &context) else {
             return .read(handle, context.routing.logReplicas(of: partition))
         }
         if case .peer = request.origin, mayWrite, context.now.monotonicNs >= request.beginByNs {
@@ -213,8 +203,8 @@ extension Coordination {
         var removal = staged.base.removalOfExpired(nowMs: context.now.wallMs)
         if injected(.expiresWithoutLogging) { removal = nil }
         if let removal, !staged.base.isVacated {
-            stage(.plain(removal), in: &staged, nowMs: context.now.wallMs, &context)
-            last = log(staged, partition, &store, &context)
+            logs.stage(.plain(removal), in: &staged, nowMs: context.now.wallMs, &context)
+            last = logs.log(staged, partition, &store, &context)
             staged = store.copyForLog(handle, as: staged.entry.object)
         }
         if request.locking == .claims {
@@ -249,7 +239,7 @@ extension Coordination {
                 seen = Sighting()
                 mutation = .dynamo(value: value, seen: seen)
             }
-            let dot = stage(mutation, in: &staged, nowMs: nowMs, &context)
+            let dot = logs.stage(mutation, in: &staged, nowMs: nowMs, &context)
             var plain: Mutation?
             if case .plain(let inner) = mutation { plain = inner }
             if case .dynamo(_, let seen) = mutation {
@@ -265,82 +255,12 @@ extension Coordination {
                     exists: staged.entry.object.isLive(nowMs: nowMs))
                 noteChange(by: request, events: events, context.feed)
             }
-            let index = log(staged, partition, &store, &context)
+            let index = logs.log(staged, partition, &store, &context)
             hold(reply, to: command, until: index, isWrite: true, partition, &context)
         }
     }
 
-    /// The write's counter is its fencing token. Following the clock keeps it rising also when all
-    /// replicas are restored from a backup.
-    @discardableResult
-    mutating func stage(
-        _ mutation: ObjectMutation, in staged: inout StagedObject, nowMs: UInt64,
-        _ context: inout ShardContext
-    ) -> Dot {
-        let known = max(logs.counter, staged.entry.object.context.highestCounter(of: .log), 1)
-        logs.note(counter: max(known + 1, context.now.wallMs * 1000), &context)
-        return staged.write(mutation, counter: logs.counter, nowMs: nowMs, &context)
-    }
-
-    /// Appends the staged writes, and returns the entry's index.
-    mutating func log(
-        _ staged: StagedObject, record: [UInt8]? = nil, sinceNs: UInt64? = nil,
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> UInt64 {
-        let (key, record) = (staged.entry.key, record ?? ReplicaStore.record(of: staged))
-        context.counters.writes += 1
-        context.counters.logWrites += 1
-        context.work.noteStored(bytes: record.count)
-        let index = append(
-            .write(PeerKey(key), record: record), to: partition, sinceNs: sinceNs, &context)
-        if context.feed.isOn, let expiry = staged.avertedExpiry {
-            logs.all[partition.index].state?.avertedExpiries[index] = expiry
-        }
-        logs.all[partition.index].state?.pending[key] = (staged.entry.object, index)
-        if injected(.appliesUncommitted), let handle = store.peek(key) {
-            _ = store.merge(
-                Delta(head: staged.entry.object, headRecord: nil), into: handle, .fetched, &context)
-        }
-        return index
-    }
-
     // MARK: Writes that have left the log
-
-    /// Whether this leader's store has the key's writes of earlier ballots. Otherwise a quorum read
-    /// finds them, since a majority has applied what is in no log any more.
-    private mutating func isCurrent(
-        _ key: ObjectKey, _ partition: PartitionID, _ context: inout ShardContext
-    ) -> Bool {
-        let index = partition.index
-        if logs.all[index].state?.repairs != context.counters.recordsRepaired {
-            distrustStore(of: partition, &context)
-        }
-        return logs.all[index].leader.map { $0.isComplete || $0.quorum.readCount <= 1 } == true
-            || logs.all[index].state?.currentKeys.contains(key) == true
-    }
-
-    /// The disk has lost records of the partition.
-    mutating func distrustStore(of partition: PartitionID, _ context: inout ShardContext) {
-        guard !logs.all.isEmpty, var state = logs.all[partition.index].state.take() else { return }
-        logs.lastSerial += 1
-        (state.serial, state.repairs, state.currentKeys) = (
-            logs.lastSerial, context.counters.recordsRepaired, []
-        )
-        logs.all[partition.index].state = state
-        logs.all[partition.index].leader?.distrustStore()
-    }
-
-    /// The quorums of the read that makes a key current; nil if the key is not linearizable.
-    @inline(never)
-    mutating func consistency(ofLogged request: Request, _ context: inout ShardContext)
-        -> Consistency?
-    {
-        guard context.routing.access(to: request.key).isLogged,
-            let count = logs.all[context.routing.partition(of: request.key).index].leader?.quorum
-                .readCount
-        else { return nil }
-        return Consistency(r: count, w: count, pr: count, timeoutMs: request.consistency.timeoutMs)
-    }
 
     mutating func noteLoggedRead(_ id: UInt64, of key: ObjectKey, _ context: inout ShardContext) {
         // Failed reads leave entries behind.
@@ -351,18 +271,6 @@ extension Coordination {
         )
     }
 
-    /// Returns whether the read was one that makes a key current. Its commands start again.
-    @inline(never)
-    mutating func finishLoggedRead(_ result: ReadRound.Result, _ context: inout ShardContext)
-        -> Bool
-    {
-        guard let (key, serial) = logs.reads.removeValue(forKey: result.id) else { return false }
-        let index = context.routing.partition(of: key).index
-        if !result.isStale, logs.all[index].state?.serial == serial {
-            logs.all[index].state?.noteCurrent(key)
-        }
-        return true
-    }
 }
 
 extension Request {

@@ -14,14 +14,6 @@ internal import MartletReplication
 extension Coordination {
     /// After this long, an intent that keeps later entries in the log is moved to its end.
     private static let intentMoveNs: UInt64 = 100_000_000
-    private static let recoveryPauseNs: UInt64 = 4_000_000_000
-
-    func hasLock(for request: Request, _ partition: PartitionID) -> Bool {
-        guard logs.lockCount > 0, request.locking == .exempt,
-            let id = logs.all[partition.index].state?.locks[request.key]?.id
-        else { return false }
-        return id == request.operation.transactionStep?.id
-    }
 
     mutating func beginLock(
         _ command: PendingCommand, _ staged: StagedObject, after last: UInt64,
@@ -30,7 +22,7 @@ extension Coordination {
     ) {
         let key = command.request.key
         guard let claim = command.request.claim else { fatalError("the command claims nothing") }
-        guard isDriverPresent(claim.id.driver, since: command.arrivedNs, context) else {
+        guard branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context) else {
             return respond(to: command.request.origin, TransactionStep.lost, &context)
         }
         invariant(logs.all[partition.index].state?.locks[key] == nil, "the key is locked already")
@@ -65,21 +57,21 @@ extension Coordination {
             logs.all[index].state?.locks[request.key] = lock
             var inner = request
             inner.operation = operation
-            let reply = Self.run(inner, partOf: name, on: &branch, &context) {
+            let reply = branch.run(inner, partOf: name, &context) {
                 mutation, branch, context in
-                stage(.plain(mutation), in: &branch.staged, nowMs: branch.nowMs, &context)
+                logs.stage(.plain(mutation), in: &branch.staged, nowMs: branch.nowMs, &context)
             }
             logs.all[index].state?.locks[request.key]?.branch = branch
             respond(to: request.origin, reply, &context)
             return .done
         case .prepare:
             guard var branch = lock.branch, !lock.isPrepared else { break }
-            let reply = Self.prepare(&branch)
+            let reply = branch.prepare()
             (lock.branch, lock.isPrepared) = (branch, branch.isPrepared)
             logs.all[index].state?.locks[request.key] = lock
             var entry: UInt64 = 0
             if lock.isPrepared {
-                entry = append(.intent(PeerKey(lock.key), lock.id), to: partition, &context)
+                entry = logs.append(.intent(PeerKey(lock.key), lock.id), to: partition, &context)
                 logs.all[index].state?.intents.append(
                     .init(
                         key: lock.key, id: lock.id, index: entry, sinceNs: context.now.monotonicNs))
@@ -92,7 +84,7 @@ extension Coordination {
             return .done
         case .release(let mayCommit):
             if mayCommit, lock.isPrepared {
-                recover(lock, partition, &context)
+                logs.recover(lock, partition, &context)
             } else {
                 unlock(lock, partition, &context)
             }
@@ -113,11 +105,11 @@ extension Coordination {
     ) {
         let entry: UInt64
         if let branch = lock.branch {
-            entry = log(
+            entry = logs.log(
                 branch.staged, record: branch.record, sinceNs: branch.startedNs, partition, &store,
                 &context)
         } else {
-            entry = append(
+            entry = logs.append(
                 .write(PeerKey(lock.key), record: record ?? []), to: partition, sinceNs: 0, &context
             )
             logs.all[partition.index].state?.pending[lock.key] = (nil, entry)
@@ -169,22 +161,12 @@ extension Coordination {
 
     // MARK: Without the driver
 
-    private mutating func recover(
-        _ lock: LeaderState.Lock, _ partition: PartitionID, _ context: inout ShardContext
-    ) {
-        invariant(lock.isPrepared, "only a prepared lock needs recovery")
-        context.counters.recoveries += 1
-        logs.all[partition.index].state?.locks[lock.key]?.expiresNs =
-            context.now.monotonicNs + Self.recoveryPauseNs
-        context.effects.append(.recoverTransaction(lock.id))
-    }
-
     mutating func tickLocks(_ partition: PartitionID, _ context: inout ShardContext) {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
         guard logs.lockCount > 0, logs.all[index].state?.isServing == true else { return }
         for lock in logs.all[index].state?.sortedLocks ?? [] where lock.expiresNs <= nowNs {
             if lock.isPrepared {
-                recover(lock, partition, &context)
+                logs.recover(lock, partition, &context)
             } else {
                 unlock(lock, partition, &context)
             }
@@ -194,35 +176,16 @@ extension Coordination {
         guard logs.all[index].replica.count > intents.count else { return }
         for (place, intent) in intents.enumerated()
         where intent.successor == nil && nowNs >= intent.sinceNs + Self.intentMoveNs {
-            let copy = append(.intent(PeerKey(intent.key), intent.id), to: partition, &context)
+            let copy = logs.append(.intent(PeerKey(intent.key), intent.id), to: partition, &context)
             logs.all[index].state?.intents[place].successor = (copy, false)
-        }
-    }
-
-    /// Ends the leases of matching transactions at the next tick.
-    mutating func expireLogLocks(where isConcerned: (TransactionID) -> Bool) {
-        forEachLogLock { this, lock, partition in
-            if isConcerned(lock.id) {
-                this.logs.all[partition.index].state?.locks[lock.key]?.expiresNs = 0
-            }
         }
     }
 
     /// The transaction is aborted, or all its writes are committed.
     mutating func unlockLogs(of id: TransactionID, _ context: inout ShardContext) {
-        forEachLogLock { this, lock, partition in
-            if lock.id == id { this.unlock(lock, partition, &context) }
+        for (lock, partition) in logs.locks where lock.id == id {
+            unlock(lock, partition, &context)
         }
     }
 
-    private mutating func forEachLogLock(
-        _ body: (inout Coordination, LeaderState.Lock, PartitionID) -> Void
-    ) {
-        guard logs.lockCount > 0 else { return }
-        for partition in logs.active {
-            for lock in logs.all[partition.index].state?.sortedLocks ?? [] {
-                body(&self, lock, partition)
-            }
-        }
-    }
 }

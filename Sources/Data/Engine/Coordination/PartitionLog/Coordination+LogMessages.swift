@@ -36,7 +36,7 @@ extension Coordination {
         case .prepare(let ballot):
             guard yield(partition, to: ballot, link, &context) else { return }
             logs.all[index].replica.promise(ballot, &context)
-            let promise = makePromise(partition, context)
+            let promise = logs.makePromise(partition, context)
             answer(.promise(promise), partition, link, after: context.holdForSync(), &context)
         case .promise(let promise):
             notePeerCounter(promise.counter, &context)
@@ -51,7 +51,7 @@ extension Coordination {
                 && ack.digest == Self.digest(of: partition, for: node, store, context)
             guard let resends = logs.all[index].leader?.note(ack, from: node, isMatched: isMatched)
             else { return }
-            if resends { replicate(partition, &context) }
+            if resends { logs.replicate(partition, &context) }
             reviewLog(partition, &store, &context)
         case .rejection(let promised):
             let own = logs.all[index].leader?.ballot ?? logs.all[index].candidate?.ballot
@@ -118,7 +118,9 @@ extension Coordination {
         if isNew { logs.all[index].replica.restart(under: append.ballot, &context) }
         logs.all[index].replica.commit(through: append.commit)
         applyDue(partition, &store, &context)
-        if append.base > max(last, 1) { noteMissedEntries(partition, &store, &context) }
+        if append.base > max(last, 1) {
+            logs.all[partition.index].noteMissedEntries(&store, &context)
+        }
         logs.all[index].replica.drop(through: append.base, &context)
         let sinceNs = isNew ? 0 : context.now.monotonicNs
         let known = Int(logs.all[index].replica.last - append.previous)
@@ -156,13 +158,4 @@ extension Coordination {
         return store.trees[partition, context.routing.share(of: partition, with: node)]?.total.marks
     }
 
-    /// This replica lacks entries that have left the log. Anti-entropy brings their writes.
-    mutating func noteMissedEntries(
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let leader = logs.all[partition.index].replica.accepted.node
-        let position = logs.all[partition.index].replica.positions.lowerBound
-        store.hints.noteMissedWrite(
-            of: ObjectKey(position: position, bytes: []), by: leader, &context)
-    }
 }

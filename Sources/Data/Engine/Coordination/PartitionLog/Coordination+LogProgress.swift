@@ -8,40 +8,14 @@ internal import MartletRecords
 
 /// A leader's loop: append, replicate, commit, apply, reply, and drop what a majority has applied.
 extension Coordination {
-    /// Beyond these, writes wait until a partition's log is shorter.
-    static let logCountMax = 4096
-    static let logBytesMax = 8 << 20
-
-    /// The entry is sent with all others of this pass, once their batch is written.
-    ///
-    /// - Parameter sinceNs: when its write began, if that was earlier.
-    @discardableResult
-    mutating func append(
-        _ entry: LogEntry, to partition: PartitionID, sinceNs: UInt64? = nil,
-        _ context: inout ShardContext
-    ) -> UInt64 {
-        let index = partition.index
-        invariant(logs.all[index].leader != nil, "only a leader creates entries")
-        logs.all[index].replica.append(entry, sinceNs: sinceNs ?? context.now.monotonicNs, &context)
-        logs.bytes += entry.size
-        context.batches.noteStore()
-        logs.activate(partition)
-        if !exchange(&logs.all[index].isUnsent, with: true) { logs.unsent.append(partition) }
-        return logs.all[index].replica.last
-    }
-
-    mutating func replicate(_ partition: PartitionID, _ context: inout ShardContext) {
-        let counter = logs.counter
-        logs.all[partition.index].update { $0.replicate($1, counter: counter, &context) }
-    }
 
     /// More batches are written, or durable.
     @inline(never)
     mutating func noteLogsStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for partition in exchange(&logs.unsent, with: []) {
             logs.all[partition.index].isUnsent = false
-            replicate(partition, &context)
-            mark(partition, &context)
+            logs.replicate(partition, &context)
+            logs.mark(partition, &context)
         }
         while let first = logs.marks.first, first.batch <= context.batches.durable {
             _ = logs.marks.popFirst()
@@ -49,16 +23,6 @@ extension Coordination {
                 first.ack, from: context.routing.node, isMatched: false)
             reviewLog(first.partition, &store, &context)
         }
-    }
-
-    /// Counts the leader's own copy as it is now, once that is durable.
-    mutating func mark(_ partition: PartitionID, _ context: inout ShardContext) {
-        guard let ballot = logs.all[partition.index].leader?.ballot else { return }
-        var ack = LogMessage.Acknowledgement()
-        (ack.ballot, ack.stored) = (ballot, logs.all[partition.index].replica.last)
-        ack.applied = logs.all[partition.index].replica.applied
-        logs.marks.append(.init(batch: context.holdForSync().batch, partition: partition, ack: ack))
-        logs.all[partition.index].marked = ack.applied
     }
 
     /// Does all that the leader's acknowledgements allow.
@@ -83,19 +47,13 @@ extension Coordination {
         }
         releaseReplies(partition, &context)
         let releasable = logs.all[index].state?.releasable(commit: commit, nowNs: nowNs) ?? 0
-        let (wasFull, counter) = (isLogFull(partition), logs.counter)
+        let (wasFull, counter) = (logs.all[index].isFull, logs.counter)
         logs.all[index].update { leader, replica in
             replica.drop(through: min(releasable, leader.drained(replica)), &context)
             leader.confirm(replica, counter: counter, &context)
         }
-        if wasFull, !isLogFull(partition) { wakeLog(partition, &context) }
+        if wasFull, !logs.all[index].isFull { wakeLog(partition, &context) }
         resignIfDue(partition, &context)
-    }
-
-    @inline(__always)
-    func isLogFull(_ partition: PartitionID) -> Bool {
-        logs.all[partition.index].replica.count >= Self.logCountMax
-            || logs.all[partition.index].replica.bytes >= Self.logBytesMax
     }
 
     /// Holds a reply until the entry `index` is applied. Unless the command has written that entry,

@@ -64,7 +64,9 @@ extension Coordination {
         guard nowNs < candidate.startedNs + LogCandidate.timeoutNs else {
             return stepDown(from: partition, forNs: Self.failureNs, &context)
         }
-        if nowNs >= candidate.sentNs + LogLeader.heartbeatNs { solicit(partition, &context) }
+        if nowNs >= candidate.sentNs + LogLeader.heartbeatNs {
+            logs.all[partition.index].solicit(&context)
+        }
         advanceElection(partition, &store, &context)
     }
 
@@ -88,7 +90,9 @@ extension Coordination {
         if !late.isEmpty { logs.all[index].state?.replies.removeAll { $0.deadlineNs <= nowNs } }
         for held in late { abandon(held, &context) }
         tickLocks(partition, &context)
-        if logs.all[index].marked < logs.all[index].replica.applied { mark(partition, &context) }
+        if logs.all[index].marked < logs.all[index].replica.applied {
+            logs.mark(partition, &context)
+        }
         var isBusy = logs.all[index].state.map { $0.resignNs < .max || !$0.locks.isEmpty } ?? false
         logs.all[index].update { if $0.tick($1, counter: counter, &context) { isBusy = true } }
         return isBusy
@@ -111,7 +115,7 @@ extension Coordination {
             return false
         }
         guard
-            isDoubtful || holdsUpMove(partition, &context.routing)
+            isDoubtful || logs.holdsUpMove(partition, &context.routing)
                 || logs.all[index].replica.contains(where: { _, _ in true })
         else { return false }
         var dueNs: UInt64 = 0
@@ -156,7 +160,7 @@ extension Coordination {
                 stepDown(from: partition, forNs: 0, &context)
                 continue
             }
-            let first = append(.empty, to: partition, &context)
+            let first = logs.append(.empty, to: partition, &context)
             logs.all[index].leader?.follow(quorum, from: first)
         }
     }
@@ -170,34 +174,13 @@ extension Coordination {
         }
     }
 
-    /// The node may have missed messages, or restarted.
-    mutating func noteLogsReachable(_ node: NodeNumber, _ partitioning: Partitioning) {
-        for partition in partitioning.all.prefix(logs.all.count)
-        where logs.all[partition.index].leader != nil {
-            logs.all[partition.index].leader?.noteReachable(node)
-            logs.activate(partition)
-        }
-    }
-
     // MARK: What waits for logs
-
-    /// Whether the partition is about to lose its former replicas, and this node does not know yet
-    /// that the new ones have its log.
-    private func holdsUpMove(_ partition: PartitionID, _ routing: inout Routing) -> Bool {
-        if injected(.movesWithoutLog) { return false }
-        guard let transfer = routing.transfer(of: partition), transfer.stage == .serving,
-            logs.all[partition.index].replica.accepted != .none,
-            logs.all[partition.index].replica.settledEpoch < transfer.since
-        else { return false }
-        let replicas = routing.logReplicas(of: partition)
-        return replicas.isStoredHere && replicas.nextPrimaries != nil
-    }
 
     /// The latest epoch that this shard may report as settled: see `MoveProgress`.
     func logsSettledEpoch(_ routing: Routing) -> UInt64 {
         var (routing, epoch) = (routing, UInt64.max)
         for transfer in routing.transfers
-        where !logs.all.isEmpty && holdsUpMove(transfer.partition, &routing) {
+        where !logs.all.isEmpty && logs.holdsUpMove(transfer.partition, &routing) {
             epoch = min(epoch, transfer.since - 1)
         }
         guard let change = routing.linearizable.change, change.stage == .draining else {
@@ -216,14 +199,4 @@ extension Coordination {
         return isUsed ? min(epoch, change.since - 1) : epoch
     }
 
-    /// Whether a log may yet apply a write from before `startedNs`, which a purge must wait for.
-    func isLogging(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
-        logs.active.contains { partition in
-            let log = logs.all[partition.index]
-            guard log.replica.positions.overlaps(positions) else { return false }
-            return log.replica.contains { $1 <= startedNs }
-                || log.state?.locks.values.contains { $0.branch?.startedNs ?? 0 <= startedNs }
-                    == true
-        }
-    }
 }

@@ -75,7 +75,7 @@ struct LeaderState: Sendable {
             if let earlier { intents.remove(at: earlier) }
             guard case .intent(_, let id) = entry else { continue }
             locks[key] = Lock(
-                key: key, id: id, isPrepared: true, expiresNs: nowNs + Coordination.shortLeaseNs)
+                key: key, id: id, isPrepared: true, expiresNs: nowNs + Branch.shortLeaseNs)
             intents.append(Intent(key: key, id: id, index: UInt64(offset) + 1, sinceNs: nowNs))
         }
     }

@@ -1,58 +1,9 @@
 internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
-
-/// This node's part in one partition's log.
-///
-/// Invariant: it is at most one of candidate and leader, and `state` exists with `leader`.
-struct PartitionLog: Sendable {
-    var replica: LogReplica
-    var candidate: LogCandidate?
-    var leader: LogLeader?
-    var state: LeaderState?
-    /// The last other candidate or leader that was heard, and when.
-    var heard: (node: NodeNumber, atNs: UInt64)?
-    /// Nodes that get no commands until then: they have refused one, or, for this node, failed.
-    var avoided: [(node: NodeNumber, untilNs: UInt64)] = []
-    /// Whether it is in `PartitionLogs.active`, and in `PartitionLogs.unsent`.
-    var isActive = false
-    var isUnsent = false
-
-    /// How far the leader had applied the log at its last `PartitionLogs.Mark`.
-    var marked: UInt64 = 0
-
-    /// Since when it has held entries without dropping any, and its base meanwhile.
-    private(set) var waiting: (sinceNs: UInt64, base: UInt64)?
-
-    /// Call at each tick. An election resets the base to 0, and is no progress.
-    mutating func trackProgress(nowNs: UInt64) {
-        guard replica.contains(where: { _, _ in true }) else { return waiting = nil }
-        let hasAdvanced = replica.base > 0 && replica.base != waiting?.base
-        waiting = (hasAdvanced ? nowNs : waiting?.sinceNs ?? nowNs, replica.base)
-    }
-
-    /// Does nothing unless this node leads.
-    @inline(__always)
-    mutating func update(_ body: (inout LogLeader, inout LogReplica) -> Void) {
-        guard var current = leader.take() else { return }
-        invariant(candidate == nil, "a leader is also a candidate")
-        body(&current, &replica)
-        leader = current
-    }
-
-    /// Where commands wait for it.
-    var line: Line { .log(slot: replica.positions.lowerBound.slot) }
-
-    func avoids(_ node: NodeNumber, nowNs: UInt64) -> Bool {
-        avoided.contains { $0.node == node && nowNs < $0.untilNs }
-    }
-
-    mutating func avoid(_ node: NodeNumber, untilNs: UInt64) {
-        avoided.removeAll { $0.node == node }
-        avoided.append((node, untilNs))
-    }
-}
 
 /// The logs of a shard's partitions. An idle one costs no time and no message.
 struct PartitionLogs: Sendable {
@@ -126,6 +77,55 @@ struct PartitionLogs: Sendable {
         guard counter > storedCounter else { return }
         storedCounter = counter + Self.counterSlack
         context.write(LogRecords.put(counter: storedCounter, shard: context.settings.shard))
+    }
+
+    func makePromise(_ partition: PartitionID, _ context: borrowing ShardContext)
+        -> LogMessage.Promise
+    {
+        let replica = all[partition.index].replica
+        var promise = LogMessage.Promise()
+        (promise.ballot, promise.accepted) = (replica.promised, replica.accepted)
+        (promise.base, promise.entries) = (replica.base, replica.entries(after: replica.base))
+        (promise.counter, promise.isDoubtful) = (
+            counter, context.routing.doubtsLog(of: partition)
+        )
+        return promise
+    }
+
+    /// The key's record is unreadable. Its repair may miss writes that are still in the log, since
+    /// the other replicas may not have applied them yet.
+    mutating func reapply(to key: ObjectKey, _ context: inout ShardContext) {
+        let partition = context.routing.partition(of: key)
+        guard !all.isEmpty,
+            let last = all[partition.index].replica.reapply(PeerKey(key))
+        else { return }
+        activate(partition)
+        if all[partition.index].state?.pending[key] == nil {
+            all[partition.index].state?.pending[key] = (nil, last)
+        }
+    }
+
+    /// Whether the partition is about to lose its former replicas, and this node does not know yet
+    /// that the new ones have its log.
+    func holdsUpMove(_ partition: PartitionID, _ routing: inout Routing) -> Bool {
+        if injected(.movesWithoutLog) { return false }
+        guard let transfer = routing.transfer(of: partition), transfer.stage == .serving,
+            all[partition.index].replica.accepted != .none,
+            all[partition.index].replica.settledEpoch < transfer.since
+        else { return false }
+        let replicas = routing.logReplicas(of: partition)
+        return replicas.isStoredHere && replicas.nextPrimaries != nil
+    }
+
+    /// Whether a log may yet apply a write from before `startedNs`, which a purge must wait for.
+    func isLogging(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
+        active.contains { partition in
+            let log = all[partition.index]
+            guard log.replica.positions.overlaps(positions) else { return false }
+            return log.replica.contains { $1 <= startedNs }
+                || log.state?.locks.values.contains { $0.branch?.startedNs ?? 0 <= startedNs }
+                    == true
+        }
     }
 
     mutating func restore(_ found: LogRecords, _ context: inout ShardContext) {

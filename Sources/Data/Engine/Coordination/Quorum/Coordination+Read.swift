@@ -29,7 +29,8 @@ extension Coordination {
             return false
         }
         let logged =
-            logs.all.isEmpty ? nil : consistency(ofLogged: queues[head].command.request, &context)
+            logs.all.isEmpty
+            ? nil : logs.consistency(ofLogged: queues[head].command.request, &context)
         let consistency = logged ?? queues[head].command.request.consistency
         let bounded = consistency.bounded(by: replicas.primaries)
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
@@ -178,7 +179,7 @@ extension Coordination {
         // Writes that have arrived since the start may not be replicated yet.
         let atStart = store.releaseSnapshot(result.handle)
         result.shown = result.showsCurrent ? nil : result.shown ?? atStart
-        let isLogged = !logs.reads.isEmpty && finishLoggedRead(result, &context)
+        let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
         let isUsable = !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }

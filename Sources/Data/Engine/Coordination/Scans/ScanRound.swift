@@ -4,19 +4,6 @@ public import MartletMembership
 internal import MartletPlacement
 public import MartletRESP
 
-/// How many of these replicas must return a page.
-public struct ScanQuorum: Sendable, Equatable {
-    public let needed: Int
-    public let nodes: [NodeNumber]
-
-    public init(needed: Int, of nodes: [NodeNumber]) {
-        self.needed = needed
-        self.nodes = nodes
-    }
-
-    public func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
-}
-
 /// Reads one page of a scan from a quorum of replicas.
 ///
 /// It asks as many replicas as a read does, so at least one lists each acknowledged key. A key
@@ -48,14 +35,10 @@ public struct ScanRound: Sendable {
 
     public let scan: PageScan
     public let own: NodeNumber
-    private let quorums: [ScanQuorum]
+    private var replicas: ScanReplicas
     /// The keys of replicas that do not store all. Looked up and never iterated.
     private var shares: [NodeNumber: KeyShare] = [:]
-    private var untried: [NodeNumber]
     private var pages: [PageScan.Page] = []
-    /// The nodes that have returned `pages`.
-    private var answered: [NodeNumber] = []
-    private var inFlight: [NodeNumber] = []
     private var failure: Reply?
     /// Set once the quorums have responded. Disputed keys are added as probes find them.
     private var merged: PageScan.Page?
@@ -79,13 +62,12 @@ public struct ScanRound: Sendable {
     init(_ scan: PageScan, _ quorums: [ScanQuorum], asking nodes: [NodeNumber], own: NodeNumber) {
         self.scan = scan
         self.own = own
-        self.quorums = quorums
-        untried = nodes
+        replicas = ScanReplicas(quorums, asking: nodes)
     }
 
     public mutating func begin(into effects: inout [Effect]) {
-        guard let short = unattainable else { return ask(into: &effects) }
-        let count = short.count(among: untried)
+        guard let short = replicas.unattainable else { return ask(into: &effects) }
+        let count = short.count(among: replicas.untried)
         let text = "\(count) of \(short.needed) replicas of these keys can be reached"
         end(count == 0 ? .unreachable : .failed(.error("NOQUORUM", .notDone, text)), into: &effects)
     }
@@ -99,21 +81,9 @@ public struct ScanRound: Sendable {
         }
     }
 
-    /// A quorum that can no longer be reached.
-    private var unattainable: ScanQuorum? {
-        quorums.first { $0.count(among: answered + inFlight + untried) < $0.needed }
-    }
-
-    /// Asks as many replicas as are still needed. The others replace those that fail.
     private mutating func ask(into effects: inout [Effect]) {
-        for quorum in quorums {
-            while quorum.count(among: answered + inFlight) < quorum.needed,
-                let index = untried.firstIndex(where: quorum.nodes.contains)
-            {
-                let node = untried.remove(at: index)
-                inFlight.append(node)
-                effects.append(node == own ? .read : .ask(node, scan.arguments(of: shares[node])))
-            }
+        while let node = replicas.next() {
+            effects.append(node == own ? .read : .ask(node, scan.arguments(of: shares[node])))
         }
     }
 
@@ -121,21 +91,22 @@ public struct ScanRound: Sendable {
         _ answer: ScanAnswer, by node: NodeNumber, into effects: inout [Effect]
     ) {
         guard merged == nil else { return }
-        inFlight.removeAll { $0 == node }
         switch answer {
         case .page(var page):
             // It may still hold keys outside its share, until cleanup.
             if let share = shares[node] { page.keys = page.keys.filter(share.contains) }
             pages.append(page)
-            answered.append(node)
+            replicas.noteResponse(from: node, hasSucceeded: true)
         case .failed(let reply):
+            replicas.noteResponse(from: node, hasSucceeded: false)
             // Prefer to report a failure that a retry may resolve.
             if failure.map(ScanRetry.isTransient) != true { failure = reply }
         }
-        if quorums.allSatisfy({ $0.count(among: answered) >= $0.needed }) {
-            merged = Self.merge(pages, of: scan, shares: answered.compactMap { shares[$0] })
+        if replicas.hasQuorums {
+            merged = Self.merge(
+                pages, of: scan, shares: replicas.answered.compactMap { shares[$0] })
             probe(into: &effects)
-        } else if unattainable != nil {
+        } else if replicas.unattainable != nil {
             let few = Reply.error("NOQUORUM", .notDone, "too few replicas of these keys answered")
             end(.failed(failure ?? few), into: &effects)
         } else {

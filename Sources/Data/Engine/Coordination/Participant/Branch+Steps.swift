@@ -1,0 +1,85 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletReplication
+
+/// The steps that need only the branch, for ordered and linearizable keys alike.
+extension Branch {
+    /// - Parameter stage: makes a write on the branch.
+    mutating func run(
+        _ request: Request, partOf command: String,
+        _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
+    ) -> Reply {
+        invariant(!isPrepared, "a prepared branch cannot change")
+        // A block's commands arrive in batches, so the driver's check of the limit comes too late.
+        let isInBlock = command == "exec"
+        if isInBlock, repliedBytes > TransactionStep.repliesBytesMax,
+            request.operation.kind == .read,
+            request.operation.workload(onValueOf: 1) > 0
+        {
+            return .array([TransactionStep.repliesTooLarge, .integer(hasWrites ? 1 : 0)])
+        }
+        let now = context.now
+        context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
+        var (plain, needsReserve) = (request, false)
+        plain.usesReserve = false
+        var evaluation = Evaluator.evaluate(plain, onLarge: &staged.entry, as: nil, &context)
+        if request.usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
+            needsReserve = true
+            evaluation = Evaluator.evaluate(
+                request, onLarge: &staged.entry, as: nil, &context)
+        }
+        context.now = now
+        var result: Reply
+        switch evaluation {
+        case .reply(let reply, let isFound):
+            // The transaction fails as a whole, and not this command.
+            guard reply != CoordinationError.diskFull else { return reply }
+            context.counters.reads += 1
+            if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
+            result = reply
+        case .write(let reply, .plain(let mutation)):
+            let existed = staged.entry.object.isLive(nowMs: nowMs)
+            stage(mutation, &self, &context)
+            needs.add(WriteNeeds(.plain(mutation), of: request.operation))
+            if !context.feed.events.isEmpty, events.count < Self.eventsMax {
+                events += KeyEvent.all(
+                    of: request.operation, partOf: command, mutation, existed: existed,
+                    exists: staged.entry.object.isLive(nowMs: nowMs))
+            }
+            result = reply
+        case .write: fatalError("the operation may not run in a transaction")
+        }
+        if isInBlock, case let size = result.memorySize, size >= Self.countedReplySizeMin {
+            repliedBytes += size
+            if repliedBytes > TransactionStep.repliesBytesMax {
+                result = TransactionStep.repliesTooLarge
+            }
+        }
+        var parts = [result, .integer(hasWrites ? 1 : 0)]
+        if request.usesReserve {
+            parts += [.integer(Int64(growth)), .integer(needsReserve ? 1 : 0)]
+        }
+        return .array(parts)
+    }
+
+    /// After the decision it is too late to find that a key's write cannot reach its quorum.
+    func refusal(
+        toPrepare request: Request, _ context: inout ShardContext
+    ) -> Reply? {
+        let (replicas, size) = (locks.replicas, staged.base.payloadSize)
+        guard hasWrites, !context.routing.unreachedPlaces(of: replicas).isEmpty else {
+            return nil
+        }
+        return WriteOutlook(request, needs, size: size, replicas, &context).unreachableError
+    }
+
+    mutating func prepare() -> Reply {
+        invariant(!isPrepared, "a branch was prepared twice")
+        guard hasWrites else { return .null }
+        let record = ReplicaStore.record(of: staged)
+        self.record = record
+        return record.count <= TransactionStep.recordsSizeMax ? .bulk(record) : .integer(0)
+    }
+}
