@@ -62,6 +62,9 @@ struct KeyLocks: Sendable {
         }
     }
 
+    /// The longest lease. It bounds how long a stalled coordinator delays others.
+    private static let leaseMsMax: UInt32 = 2000
+
     /// Each key's locks in order of arrival; never empty. Looked up, or iterated in sorted order.
     private var locks: [ObjectKey: [Lock]] = [:]
     private var lastSequence: UInt64 = 0
@@ -100,6 +103,8 @@ struct KeyLocks: Sendable {
 
     /// Returns false for a duplicate.
     mutating func add(_ lock: Lock, on key: ObjectKey) -> Bool {
+        invariant(!lock.isGranted, "a lock was granted before it was queued")
+        invariant(locks.isEmpty == (count == 0), "the lock count does not match the table")
         var lock = lock
         lastSequence += 1
         lock.sequence = lastSequence
@@ -117,6 +122,7 @@ struct KeyLocks: Sendable {
         guard let index = all.firstIndex(where: { $0.owner == owner }) else { return nil }
         count -= 1
         if all[index].claim != nil { claimCount -= 1 }
+        invariant(0 <= claimCount && claimCount <= count, "a lock was released twice")
         return all.remove(at: index)
     }
 
@@ -128,6 +134,18 @@ struct KeyLocks: Sendable {
             firstExpiryNs = min(firstExpiryNs, all[index].expiresNs)
         }
         locks[key] = all
+    }
+
+    /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
+    static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
+        let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
+        return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
+    }
+
+    /// Restarts the leases of the locks that belong to no transaction.
+    mutating func renew(on key: ObjectKey, _ now: Now) {
+        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
+        update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
     /// Grants the key's locks that need not wait any longer, and returns them.
@@ -162,6 +180,8 @@ extension [KeyLocks.Lock] {
         for index in indices {
             if injected(.sharesExclusiveLocks) { isTaken = false }
             let mustWait = self[index].isExclusive && exchange(&isTaken, with: true)
+            invariant(
+                !mustWait || !self[index].isGranted, "an exclusive lock was granted out of turn")
             guard !mustWait, !self[index].isGranted else { continue }
             self[index].isGranted = true
             granted.append(self[index])

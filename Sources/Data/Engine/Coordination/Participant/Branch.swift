@@ -13,9 +13,7 @@ struct Branch: Sendable {
     let nowMs: UInt64
     let startedNs: UInt64
     var expiresNs: UInt64
-    /// Whether the driver has its record, and may commit that through any node.
-    var isPrepared = false
-    /// The record, from then on.
+    /// Its writes, once it is prepared.
     var record: [UInt8]?
     var isRecovering = false
     /// Of all its writes.
@@ -25,12 +23,16 @@ struct Branch: Sendable {
     /// What the replies to the commands of a `MULTI` block have taken.
     var repliedBytes = 0
 
+    /// A prepared branch may never hear from its driver once its key has moved or its node stops.
+    static let shortLeaseNs: UInt64 = 300_000_000
     /// A script can write one key any number of times. Later events are dropped.
     static let eventsMax = 1 << 14
     /// Shorter replies are left to the driver, which may still have room for them.
     static let countedReplySizeMin = 1024
 
     var key: ObjectKey { staged.entry.key }
+    /// Whether the driver has its record, and may commit that through any node.
+    var isPrepared: Bool { record != nil }
     var hasWrites: Bool { staged.lastDot != nil }
 
     /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.
