@@ -405,3 +405,26 @@ let package = Package(
         tests("RepositoryTests", []),
     ]
 )
+
+// SwiftPM links all tests into one program. For `tools/test --target`, keep only the targets that
+// `MARTLET_ONLY_TARGETS` names, separated by spaces, and their dependencies.
+if let names = Context.environment["MARTLET_ONLY_TARGETS"] {
+    var pending = names.split(separator: " ").map(String.init)
+    var kept = Set<String>()
+    while let name = pending.popLast() {
+        guard kept.insert(name).inserted else { continue }
+        guard let target = package.targets.first(where: { $0.name == name }) else {
+            fatalError("MARTLET_ONLY_TARGETS: there is no target \(name)")
+        }
+        for case .targetItem(let dependency, _) in target.dependencies {
+            pending.append(dependency)
+        }
+        for case .plugin(let plugin, _) in target.plugins ?? [] { pending.append(plugin) }
+    }
+    package.products.removeAll { !kept.contains($0.name) }
+    package.targets.removeAll { !kept.contains($0.name) }
+    package.targets.append(
+        .testTarget(
+            name: "EntryPointTests", path: "tools/lib/testing/EntryPointTests",
+            linkerSettings: [.linkedLibrary("m")]))
+}
