@@ -54,20 +54,23 @@ def wait_until(what: str, condition: Callable[[], object]) -> None:
         time.sleep(0.05)
 
 
+def environment(binaries: Path) -> dict[str, str]:
+    # The caller's passwords and settings are for another cluster.
+    inherited = {
+        name: value
+        for name, value in os.environ.items()
+        if not name.startswith(("MARTLET_", "REDISCLI_")) and not name.lower().endswith("_proxy")
+    }
+    return inherited | {"PATH": f"{binaries}{os.pathsep}{os.environ['PATH']}"}
+
+
 class Cluster:
     def __init__(self, binaries: Path, folder: Path) -> None:
         self.binaries = binaries
         self.folder = folder
         self.nodes: list[Node] = []
         self.processes: list[subprocess.Popen[bytes]] = []
-        # The caller's passwords and settings are for another cluster.
-        self.environment = {
-            name: value
-            for name, value in os.environ.items()
-            if not name.startswith(("MARTLET_", "REDISCLI_"))
-            and not name.lower().endswith("_proxy")
-        }
-        self.environment["PATH"] = f"{binaries}{os.pathsep}{os.environ['PATH']}"
+        self.environment = environment(binaries)
 
     def __enter__(self) -> Self:
         try:

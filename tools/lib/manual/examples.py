@@ -33,11 +33,15 @@ def run(pages: list[Page], cluster: Cluster) -> list[str]:
     return problems
 
 
+def steps(text: str) -> list[tuple[str, str]]:
+    """The commands of a console block, each with its expected output."""
+    return re.findall(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", text, re.MULTILINE)
+
+
 def run_console(block: Block, cluster: Cluster) -> list[str]:
-    steps = re.findall(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", block.text, re.MULTILINE)
-    if not steps:
+    if not steps(block.text):
         return [f"{block.place}: the example has no command"]
-    for command, expected in steps:
+    for command, expected in steps(block.text):
         status, output = execute(["bash", "-c", with_ports(PRELUDE + command, cluster)], cluster)
         if status != 0 or not matches(with_ports(expected, cluster), output):
             return [f"{block.place}: `{command}` exited with {status} and printed:\n{output}"]
@@ -56,6 +60,10 @@ def with_ports(text: str, cluster: Cluster) -> str:
     for index, node in enumerate(cluster.nodes):
         for offset, port in enumerate((node.client_port, node.peer_port, node.admin_port)):
             ports[str(7379 + 10 * index + offset)] = str(port)
+    return replace_ports(text, ports)
+
+
+def replace_ports(text: str, ports: dict[str, str]) -> str:
     return re.sub(r"\b\d{4}\b", lambda match: ports.get(match[0], match[0]), text)
 
 
