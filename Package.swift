@@ -127,6 +127,9 @@ extension Target {
 /// Optimising what checks takes longer than it saves, also where what is checked is optimised.
 let plain: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
 
+/// For targets whose speed no test depends on. `tools/test` builds them in a quarter of the time.
+let plainInTests = Context.environment["MARTLET_INJECTED_BUGS"] != nil ? plain : []
+
 /// - Parameter data: folders of text that tests read where they lie.
 func tests(_ folder: String, _ dependencies: [String], data: [String] = []) -> Target {
     .testTarget(
@@ -257,7 +260,8 @@ let package = Package(
         library("Logging", ["Essentials", "Platform"]),
         library(
             "Settings",
-            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]),
+            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]
+        ).with(plainInTests),
         library(
             "Admin",
             [
@@ -266,7 +270,7 @@ let package = Package(
                 "Membership",
                 "Placement", "Platform", "Settings",
             ]
-        ).using(plugin: "MartletEmbedPlugin", inputs: ["Dashboard"]),
+        ).using(plugin: "MartletEmbedPlugin", inputs: ["Dashboard"]).with(plainInTests),
         // Layer 4.
         library(
             "Server",
@@ -291,7 +295,8 @@ let package = Package(
         program("martlet", ["Platform", "Server"]),
         program(
             "martletctl",
-            ["Backups", "Essentials", "MartletBuild", "Placement", "Platform", "TLS"]),
+            ["Backups", "Essentials", "MartletBuild", "Placement", "Platform", "TLS"]
+        ).with(plainInTests),
         program(
             "martlet-bench",
             [
@@ -309,7 +314,8 @@ let package = Package(
             [
                 "Essentials", "Injection", "MartletBuild", "Membership", "Placement", "Platform",
                 "Simulator",
-            ]),
+            ]
+        ).with(plainInTests),
 
         support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),

@@ -32,7 +32,7 @@ struct KeyPatterns: Sendable {
     var readable: [Glob] { patterns.filter { $0.rights.contains(.read) }.map(\.glob) }
 
     func allows(_ key: [UInt8], _ rights: Rights) -> Bool {
-        patterns.contains { $0.rights.isSuperset(of: rights) && $0.glob.matches(key) }
+        patterns.contains { $0.rights.isSuperset(of: rights) && $0.glob.grants(key) }
     }
 
     func allowsEveryKey(_ rights: Rights) -> Bool {
@@ -70,5 +70,5 @@ struct KeyPatterns: Sendable {
 public struct KeyFilter: Sendable {
     public let globs: [Glob]
 
-    public func shows(_ key: [UInt8]) -> Bool { globs.contains { $0.matches(key) } }
+    public func shows(_ key: [UInt8]) -> Bool { globs.contains { $0.grants(key) } }
 }

@@ -114,6 +114,6 @@ public struct User: Sendable {
 
     /// Whether any of the user's key patterns allows reading the key.
     public func mayRead(_ key: [UInt8]) -> Bool {
-        selectors.contains { $0.keys.readable.contains { $0.matchesAll || $0.matches(key) } }
+        selectors.contains { $0.keys.readable.contains { $0.grants(key) } }
     }
 }

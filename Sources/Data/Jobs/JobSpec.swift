@@ -206,7 +206,7 @@ public struct JobSpec: Sendable {
             return false
         }
         return match?.matches(key.bytes) ?? true
-            && user.keys?.contains { $0.matches(key.bytes) } ?? true
+            && user.keys?.contains { $0.grants(key.bytes) } ?? true
     }
 
     /// The filters that apply only once the replicas have been compared: a stale copy may match.

@@ -57,8 +57,8 @@ import Testing
         let node = cluster.replicas(of: queue)[0]
         var reply: Reply?
         let commands = Text.commands(in: text)
-        if commands.count > 1 {
-            cluster.execute(commands, at: node) { reply = $0 }
+        if text.contains(";") {
+            cluster.execute([["EVAL", text, "0"]], at: node) { reply = $0 }
         } else if case .plan = Invocation.interpret(arguments: commands[0].map { Array($0.utf8) }) {
             cluster.execute(commands, at: node) { reply = $0 }
         } else {

@@ -67,7 +67,7 @@ import Testing
         }
     }
 
-    /// Runs commands in a session, up to their first lock. Returns the keys of the operations before.
+    /// Runs commands up to their first lock. Returns the keys of the operations before it.
     private static func unlockedKeys(_ lines: [String], _ harness: SessionHarness) throws
         -> [String]
     {

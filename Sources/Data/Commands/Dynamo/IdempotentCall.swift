@@ -192,3 +192,13 @@ struct IdempotentCall: MultiKeyCommand {
             operations.map { KeyRequest(key: key, operation: $0, consistency: consistency) })
     }
 }
+
+extension Glob {
+    /// Whether this pattern of an ACL rule gives access to the key. The records of `DCALL ONCE` hold
+    /// replies about any key, so a pattern must name them or match all keys.
+    public func grants(_ key: [UInt8]) -> Bool {
+        let prefix = "martlet:once:".utf8
+        return matchesAll
+            || matches(key) && (!key.starts(with: prefix) || pattern.starts(with: prefix))
+    }
+}

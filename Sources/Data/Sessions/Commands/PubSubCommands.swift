@@ -148,9 +148,9 @@ struct PubSubCommands: CommandHandler {
     }
 
     private static func union(_ lists: [[Reply]]) -> [[UInt8]] {
-        var names: Set<[UInt8]> = []
-        for case .bulk(let name) in lists.joined() { names.insert(name) }
-        return names.sorted { $0.lexicographicallyPrecedes($1) }
+        var distinct: Set<[UInt8]> = []
+        for case .bulk(let name) in lists.joined() { distinct.insert(name) }
+        return distinct.sorted { $0.lexicographicallyPrecedes($1) }
     }
 
     /// Asks every reachable node. Cluster clients ask each node themselves, and members of an

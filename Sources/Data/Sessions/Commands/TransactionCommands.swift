@@ -233,9 +233,8 @@ struct TransactionCommands: CommandHandler {
 
     /// Once all that was begun is answered: begins the next step, or answers the client.
     func goOn() {
-        while session.pending.isEmpty, var running = state.execution {
+        while session.pending.isEmpty, var running = state.execution.take() {
             if let reply = running.reply {
-                state.execution = nil
                 session.noteSlow(running)
                 if desk.isMonitored { publish(running) }
                 session.pending.command = running.command
@@ -248,14 +247,15 @@ struct TransactionCommands: CommandHandler {
                 // Not by `answer`, which takes an `ERR` for a refusal of this session's own.
                 return complete(deferReply(), reply)
             }
-            let step = running.nextStep()
-            state.execution = running
+            // Moved, since a second reference would copy all replies at each step.
+            let (step, commands) = (running.nextStep(), running.commands)
+            state.execution = consume running
             switch step {
             case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
             case .transaction(let part): begin(part)
             case .command(let index):
                 state.execution?.expect(.command(index))
-                let words = running.commands[index].words
+                let words = commands[index].words
                 session.perform(.interpret(arguments: words), ArgumentList(words))
             case nil: break
             }

@@ -297,6 +297,11 @@ public final class ClientSession {
 
     /// Resumes a plan later.
     func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
+        if let ms = progress.plan.transaction?.pauseMs {
+            return desk.loop.after(ms: ms) { [self] in
+                desk.longCommands.rest(self, progress, command)
+            }
+        }
         guard let script else { return desk.longCommands.rest(self, progress, command) }
         script.rest(progress, command)
     }

@@ -15,6 +15,8 @@ public struct SessionSettings: Sendable {
     public var idleTimeoutSeconds = 0
 
     public var valueBytesMax = 16 << 20
+    /// The most keys of a bulk load or read that is atomic. Only the simulator lowers it.
+    public var bulkKeysMax = RequestPlanner.Bounds.usual.keys
     public var commandBytesMax = 64 << 20
     public var replyBytesMax = 64 << 20
     public var clientOutputBytesMax = 64 << 20

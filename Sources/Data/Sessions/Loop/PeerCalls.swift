@@ -54,8 +54,8 @@ public final class PeerCalls {
         firstDeadlineNs = calls.values.lazy.map(\.deadlineNs).min() ?? .max
     }
 
-    private func failAll(where isFailed: (Call) -> Bool) {
-        for id in calls.filter({ isFailed($0.value) }).keys.sorted() { end(id, nil) }
+    private func failAll(where isFailed: @escaping (Call) -> Bool) {
+        for id in calls.lazy.filter({ isFailed($0.value) }).map(\.key).sorted() { end(id, nil) }
     }
 
     private func end(_ id: UInt64, _ reply: Reply?) { calls.removeValue(forKey: id)?.done(reply) }

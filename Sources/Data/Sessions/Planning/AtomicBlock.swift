@@ -43,7 +43,7 @@ struct AtomicBlock {
     private(set) var writesOutside = false
 
     private let commands: [QueuedTransaction.Command]
-    private let mayRunUnprotected: Bool
+    private var mayRunUnprotected: Bool
     private var part = Part()
     private var deferred = Deferred()
     private var setting: ConsistencyOverride
@@ -94,6 +94,11 @@ struct AtomicBlock {
                 return keys.isDisjoint(with: named)
             }
             item = .command(run)
+            if let id = command.id,
+                RequestPlanner.replacesSource(CommandTable.spec(id), keys: named)
+            {
+                mayRunUnprotected = false
+            }
         }
         guard deferred.causalKeys.isDisjoint(with: named) else { return false }
         if part.places.isEmpty { runLeadingCommands() }

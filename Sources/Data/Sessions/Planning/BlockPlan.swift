@@ -51,11 +51,13 @@ enum BlockPlan {
             self = .whole(TransactionScript(block.commands, watched: slots))
             return
         }
-        let bounds: RequestPlanner.Bounds = isLinearizable || isWatched ? .extended : .usual
+        let bounds: RequestPlanner.Bounds =
+            isLinearizable || isWatched ? .extended : planner.usualBounds
         let fits = block.size <= bounds.bytes && block.commands.count <= bounds.commands
         var atomic =
             fits
-            ? AtomicBlock(block, keysMax: bounds.keys, mayRunUnprotected: !isLinearizable) : nil
+            ? AtomicBlock(
+                block, keysMax: bounds.keys, mayRunUnprotected: !isLinearizable && !isWatched) : nil
         if let atomic, !atomic.isSplit {
             self = .whole(TransactionScript(atomic))
             return

@@ -14,7 +14,10 @@ extension ClientSession {
 
     var planner: RequestPlanner {
         let (topology, setting) = (host.topology, desk.configuration.consistencyMode)
-        return RequestPlanner(hasLinearizableKeys: topology.linearizable.isUsed) {
+        return RequestPlanner(
+            hasLinearizableKeys: topology.linearizable.isUsed,
+            bulkKeysMax: desk.configuration.bulkKeysMax
+        ) {
             topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
         }
     }
@@ -64,7 +67,7 @@ extension ClientSession {
         case .transaction(let scope):
             var settings = transactionOptions(for: scope.keys)
             (settings.mayWrite, settings.lockedKeysMax) = (scope.mayWrite, scope.lockedKeysMax)
-            settings.mayRunUnprotected = !scope.isLinearizable
+            settings.mayRunUnprotected = !scope.mustBeAtomic
             if !scope.mayWrite {
                 settings.optimisticSinceMs = host.now.wallMs - min(host.now.wallMs, Self.skewMsMax)
             }

@@ -22,7 +22,8 @@ struct RequestPlanner {
         let name: String
         let keys: [TransactionKey]
         let mayWrite: Bool
-        let isLinearizable: Bool
+        /// Whether it fails rather than run key by key.
+        let mustBeAtomic: Bool
         /// See `Transaction.Options.lockedKeysMax`.
         let lockedKeysMax: Int?
     }
@@ -36,7 +37,7 @@ struct RequestPlanner {
         static let extended = Bounds(
             keys: Transaction.keysMax, commands: 32_768, bytes: 64 << 20)
 
-        let keys: Int
+        var keys: Int
         /// A block's commands are parsed in one pass of the loop.
         let commands: Int
         let bytes: Int
@@ -48,10 +49,15 @@ struct RequestPlanner {
     private static let singleStepWrites =
         blindWrites + ["lmpop", "zmpop", "xreadgroup"].map(CommandID.init(named:))
 
+    private(set) var usualBounds = Bounds.usual
     private let hasLinearizableKeys: Bool
     private let mode: (TransactionKey) -> ConsistencyMode
 
-    init(hasLinearizableKeys: Bool, mode: @escaping (TransactionKey) -> ConsistencyMode) {
+    init(
+        hasLinearizableKeys: Bool, bulkKeysMax: Int = Bounds.usual.keys,
+        mode: @escaping (TransactionKey) -> ConsistencyMode
+    ) {
+        usualBounds.keys = bulkKeysMax
         self.hasLinearizableKeys = hasLinearizableKeys
         self.mode = mode
     }
@@ -74,6 +80,15 @@ struct RequestPlanner {
     /// Whether a multi-key command can lose another client's write unless it is isolated.
     static func writesWhatItReads(_ id: CommandID) -> Bool {
         CommandTable.spec(id).flags.contains(.write) && !blindWrites.contains(id)
+    }
+
+    /// Whether a command stores its result in one of the keys that it reads.
+    static func replacesSource(_ spec: CommandSpec, keys: some Sequence<TransactionKey>) -> Bool {
+        var rest = keys.makeIterator()
+        guard spec.flags.contains(.write), spec.keys.count > 1, let first = rest.next() else {
+            return false
+        }
+        return IteratorSequence(rest).contains(first)
     }
 
     /// Plans a command, or one attempt of a blocking command.
@@ -110,10 +125,10 @@ struct RequestPlanner {
             keys.count > Bounds.extended.keys ? strongestMode(of: named) : strongestMode(of: keys)
         guard mode != .available else { return .direct }
         let replacesSource =
-            mayWrite && use.spec.keys.count > 1 && named.dropFirst().contains(keys[0])
+            mayWrite && Self.replacesSource(use.spec, keys: named)
         let mustBeAtomic = mode == .linearizable || replacesSource
         let bounds: Bounds =
-            mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? .extended : .usual
+            mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? .extended : usualBounds
         guard keys.count <= bounds.keys, size <= bounds.bytes else {
             guard mustBeAtomic else { return .keyByKey }
             let subject = replacesSource ? "that overwrites its source" : "on linearizable keys"
@@ -123,8 +138,8 @@ struct RequestPlanner {
         return .transaction(
             Scope(
                 name: use.spec.name, keys: keys, mayWrite: mayWrite,
-                isLinearizable: mode == .linearizable,
-                lockedKeysMax: hasPatterns && !mustBeAtomic ? Bounds.usual.keys : nil))
+                mustBeAtomic: mustBeAtomic,
+                lockedKeysMax: hasPatterns && !mustBeAtomic ? usualBounds.keys : nil))
     }
 }
 

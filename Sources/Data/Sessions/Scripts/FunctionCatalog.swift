@@ -151,7 +151,9 @@ public struct FunctionCatalog: Sendable {
         var bytes: [UInt8] = []
         bytes.appendBigEndian(newestStamp)
         bytes.appendBigEndian(flushStamp)
-        for entry in entries.values {
+        for (_, entry) in entries.sorted(by: {
+            $0.value.name.lexicographicallyPrecedes($1.value.name)
+        }) {
             bytes.appendSized(entry.name)
             bytes.appendBigEndian(entry.stamp)
             bytes.appendSized(entry.code)

@@ -188,7 +188,6 @@ public final class ScriptDesk {
         exchange.secondPassed()
         guard !running.isEmpty else { return }
         // A script that waits for something does not look at the clock by itself.
-        for session in desk.sessions.all { session.script?.checkLimits() }
-        for transaction in running.values { transaction.checkLimits() }
+        for session in desk.sessions.all + desk.sessions.lingering { session.script?.checkLimits() }
     }
 }

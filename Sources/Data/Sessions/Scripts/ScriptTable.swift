@@ -65,10 +65,10 @@ public struct ScriptTable: Sendable {
     public func record(_ sha: String) -> Record? { entries[sha]?.record }
 
     mutating func use(_ sha: String) -> (body: [UInt8], compiled: Script?)? {
-        guard let index = entries.index(forKey: sha) else { return nil }
+        guard let entry = entries[sha] else { return nil }
         uses += 1
-        entries.values[index].lastUse = uses
-        return (entries.values[index].record.body, entries.values[index].compiled)
+        entries[sha]?.lastUse = uses
+        return (entry.record.body, entry.compiled)
     }
 
     mutating func noteCompiled(_ script: Script) { entries[script.sha]?.compiled = script }
@@ -111,17 +111,20 @@ public struct ScriptTable: Sendable {
     public mutating func flush(upTo stamp: UInt64) {
         guard stamp > flushStamp else { return }
         flushStamp = stamp
-        for (sha, entry) in entries {
+        for (sha, entry) in byLastUse {
             // The record of one that stays may have an older timestamp than the flush.
             if entry.record.isStored { unsaved.insert(sha) }
             if entry.record.stamp <= stamp { remove(sha) }
         }
     }
 
+    private var byLastUse: [(key: String, value: Entry)] {
+        entries.sorted { $0.value.lastUse < $1.value.lastUse }
+    }
+
     /// Evicting a quarter at once spreads the cost of sorting.
     private mutating func evict(_ kind: Int) {
-        let candidates = entries.filter { $0.value.record.isStored == (kind == 1) }
-        for (sha, _) in candidates.sorted(by: { $0.value.lastUse < $1.value.lastUse }) {
+        for (sha, entry) in byLastUse where entry.record.isStored == (kind == 1) {
             let left = usage[kind]
             if left.count <= Self.countMax * 3 / 4, left.size <= Self.sizeMax * 3 / 4 { return }
             remove(sha)

@@ -166,9 +166,9 @@ public final class TrackedKeys: Sendable {
     /// Also returns the former table, to be freed off the loop.
     func invalidateAll() -> (loops: [Int], Table) {
         state.withLock { state in
-            let loops = Set(state.clients.values.map(\.loop))
+            let loops: [Int] = Set(state.clients.lazy.map(\.value.loop)).sorted()
             for loop in loops { state.inboxes[loop] = Inbox(invalidatesAll: true) }
-            return (Array(loops), exchange(&state.table, with: Table()))
+            return (loops, exchange(&state.table, with: Table()))
         }
     }
 

@@ -15,6 +15,12 @@ extension Transaction {
     }
 
     private static let retriesMax = 3
+    /// Without a decision nobody else can finish the commit, so the driver outlasts an overload.
+    private static let overloadRetriesMax = 600
+    private static let overloadPauseMs: UInt64 = 50
+
+    /// How long to wait after a `.later`; nil until the next pass.
+    var pauseMs: UInt64? { if case .backingOff = phase { Self.overloadPauseMs } else { nil } }
 
     mutating func beginCommit(_ reply: Reply) -> MultiKeyPlan.Step {
         commit.reply = reply
@@ -80,7 +86,7 @@ extension Transaction {
     }
 
     /// Commits these keys, and releases those that were only read.
-    private mutating func write(_ keys: [TransactionKey]) -> MultiKeyPlan.Step {
+    mutating func write(_ keys: [TransactionKey]) -> MultiKeyPlan.Step {
         let read = held.subtracting(dirty).sorted()
         held.subtract(read)
         phase = .committing(keys)
@@ -99,8 +105,14 @@ extension Transaction {
         guard dirty.count > 1 else {
             return error.outcome == .notDone ? fail(first) : release(.reply(first))
         }
+        commit.retries = failed.count < keys.count ? 1 : commit.retries + 1
+        if !commit.hasDecision, commit.retries <= Self.overloadRetriesMax,
+            failed.contains(where: { $1.errorLine?.code == "OVERLOADED" })
+        {
+            phase = .backingOff(failed.map(\.0))
+            return .later
+        }
         // Storing a record again changes nothing.
-        commit.retries += 1
         if commit.retries <= Self.retriesMax, failed.allSatisfy({ commit.records[$0.0] != nil }) {
             return write(failed.map(\.0))
         }

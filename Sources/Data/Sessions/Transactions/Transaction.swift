@@ -68,6 +68,8 @@ struct Transaction: MultiKeyCommand {
         case preparing([TransactionKey])
         case deciding(isProposed: Bool)
         case committing([TransactionKey])
+        /// Pausing before these keys are committed again.
+        case backingOff([TransactionKey])
         case releasing(Ending)
     }
 
@@ -137,6 +139,7 @@ struct Transaction: MultiKeyCommand {
         case .preparing(let keys): return notePrepared(keys, replies)
         case .deciding(let isProposed): return noteDecision(replies[0], isProposed: isProposed)
         case .committing(let keys): return noteCommitted(keys, replies)
+        case .backingOff(let keys): return write(keys)
         case .releasing(let ending): return end(ending, replies)
         }
     }
@@ -296,6 +299,8 @@ struct Transaction: MultiKeyCommand {
         if line.code == "DISKFULL", options.mayUseReserve { balance = SpaceBalance() }
         // After a timeout the client has waited long enough for one more attempt at most.
         if line.code == "NOQUORUM" { failures += 1 }
+        // A limit would be exceeded again.
+        if line.code == "ERR" { failures += Self.failuresMax }
         guard failures > Self.failuresMax || error == TransactionStep.unavailable else {
             return release(.restart)
         }

@@ -146,30 +146,47 @@ struct TransactionJanitor: Sendable {
 }
 
 /// Replies with the replies to its requests, or with the first error.
+///
+/// A shard that has no room for all of them refuses the same ones each time, so those are sent again
+/// for as long as some succeed.
 private struct Requests: MultiKeyCommand {
-    private var requests: [KeyRequest]?
+    private var pending: [KeyRequest]
+    /// In no particular order.
+    private var results: [Reply] = []
 
-    init(_ requests: [KeyRequest]) { self.requests = requests }
+    init(_ requests: [KeyRequest]) { pending = requests }
+
+    var handlesErrors: Bool { true }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        requests.take().map { .requests($0) } ?? .finished(.array(replies))
+        if let first = replies.first {
+            guard !replies.allSatisfy(\.isError) else { return .finished(first) }
+            results += replies.filter { !$0.isError }
+            pending = zip(pending, replies).filter { $1.isError }.map(\.0)
+        }
+        return pending.isEmpty ? .finished(.array(results)) : .requests(pending)
     }
 }
 
 /// Decides a transaction that its driver may have left, and stores its writes if it has committed.
 ///
-/// Any node may run this, any number of times. It replies OK, or an error if it must be run again.
+/// Any node may run this, any number of times. It replies with an error if it must be run again.
 private struct TransactionRecovery: MultiKeyCommand {
     let id: TransactionID
-    var stagesBegun = 0
+    var commits: Requests?
+
+    var handlesErrors: Bool { true }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        defer { stagesBegun += 1 }
-        guard stagesBegun > 0 else { return .requests([TransactionDecision.propose(nil, for: id)]) }
-        guard stagesBegun == 1, case .bulk(let record) = replies[0],
-            let writes = try? TransactionDecision.writes(in: record), !writes.isEmpty
-        else { return .finished(.ok) }
-        return .requests(
+        if let step = commits?.advance(replies) { return step }
+        guard let decision = replies.first else {
+            return .requests([TransactionDecision.propose(nil, for: id)])
+        }
+        guard case .bulk(let record) = decision,
+            let writes = try? TransactionDecision.writes(in: record)
+        else { return .finished(decision) }
+        commits = Requests(
             writes.map { $0.key.request(TransactionStep(id, .commit(record: $0.record))) })
+        return advance([])
     }
 }

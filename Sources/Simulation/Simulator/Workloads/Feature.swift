@@ -9,7 +9,7 @@ enum Feature: String, CaseIterable {
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
-    /// `A`, `B` and `C` are the group's keys in a random order, and `X`, `Y` and `Z` in a fixed one.
+    /// `A`, `B` and `C` are the group's keys in a random order, and `X`, `Y` and `Z` in order.
     /// `#` is a unique string, `%` a unique number, and `?` one of three numbers.
     var requests: [String] {
         switch self {

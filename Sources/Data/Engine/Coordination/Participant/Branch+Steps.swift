@@ -12,6 +12,7 @@ extension Branch {
         _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
         invariant(!isPrepared, "a prepared branch cannot change")
+        if let refusal = refusalBySize(context) { return refusal }
         // A block's commands arrive in batches, so the driver's check of the limit comes too late.
         let isInBlock = command == "exec"
         if isInBlock, repliedBytes > TransactionStep.repliesBytesMax,
@@ -42,6 +43,8 @@ extension Branch {
         case .write(let reply, .plain(let mutation)):
             let existed = staged.entry.object.isLive(nowMs: nowMs)
             stage(mutation, &self, &context)
+            charge(sent: request.operation.payloadSize, &context)
+            if let refusal = refusalBySize(context) { return refusal }
             needs.add(WriteNeeds(.plain(mutation), of: request.operation))
             if !context.feed.events.isEmpty, events.count < Self.eventsMax {
                 events += KeyEvent.all(
@@ -62,6 +65,22 @@ extension Branch {
             parts += [.integer(Int64(growth)), .integer(needsReserve ? 1 : 0)]
         }
         return .array(parts)
+    }
+
+    /// The record of a string holds all of it, whereas that of a large collection is a patch.
+    private mutating func charge(sent: Int, _ context: inout ShardContext) {
+        chargedBytes += sent
+        let extra = staged.entry.object.payloadSize - chargedBytes
+        guard extra >= RewriteBudget.countedSizeMin, staged.entry.object.cellCount == 0 else {
+            return
+        }
+        chargedBytes += extra
+        context.rewrites.spend(extra, for: id, expiresNs: expiresNs, nowNs: context.now.monotonicNs)
+    }
+
+    @inline(__always)
+    private func refusalBySize(_ context: borrowing ShardContext) -> Reply? {
+        context.rewrites.refusal(of: id, valueSizeMax: context.settings.valueSizeMax)
     }
 
     /// After the decision it is too late to find that a key's write cannot reach its quorum.

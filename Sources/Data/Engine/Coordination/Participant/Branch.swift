@@ -22,6 +22,8 @@ struct Branch: Sendable {
     var events: [KeyEvent] = []
     /// What the replies to the commands of a `MULTI` block have taken.
     var repliedBytes = 0
+    /// The bytes that its writes have sent, or that `RewriteBudget` has counted.
+    var chargedBytes = 0
 
     /// A prepared branch may never hear from its driver once its key has moved or its node stops.
     static let shortLeaseNs: UInt64 = 300_000_000

@@ -10,12 +10,22 @@ internal import MartletRecords
 struct Branches: Sendable {
     /// Looked up, or iterated in sorted order.
     private var byKey: [ObjectKey: Branch] = [:]
+    /// No lease ends earlier.
+    private var firstExpiryNs = UInt64.max
     /// When each peer last became unreachable. Looked up and never iterated.
     var driversLostNs: [NodeNumber: UInt64] = [:]
 
     @inline(__always) var isEmpty: Bool { byKey.isEmpty }
 
     var all: [Branch] { byKey.sorted { $0.value.locks.round < $1.value.locks.round }.map(\.value) }
+
+    /// The branches whose leases have ended. Scans the table only if one may have.
+    mutating func expired(nowNs: UInt64) -> [Branch] {
+        guard firstExpiryNs <= nowNs else { return [] }
+        let all = all
+        firstExpiryNs = all.map(\.expiresNs).filter { $0 > nowNs }.min() ?? .max
+        return all.filter { $0.expiresNs <= nowNs }
+    }
 
     subscript(key: ObjectKey) -> Branch? { byKey[key] }
 
@@ -31,6 +41,7 @@ struct Branches: Sendable {
     mutating func add(_ branch: Branch) {
         let former = byKey.updateValue(branch, forKey: branch.key)
         invariant(former == nil, "a key has two branches")
+        firstExpiryNs = min(firstExpiryNs, branch.expiresNs)
     }
 
     mutating func remove(_ key: ObjectKey) -> Branch {
@@ -55,6 +66,7 @@ struct Branches: Sendable {
         invariant(byKey[key]?.isPrepared != false, "only a prepared branch needs recovery")
         byKey[key]?.isRecovering = true
         byKey[key]?.expiresNs = untilNs
+        firstExpiryNs = min(firstExpiryNs, untilNs)
     }
 
     /// A node that has ceased to be a primary refuses the commit, so its branch may never end.
@@ -65,5 +77,6 @@ struct Branches: Sendable {
     mutating func shortenLease(of branch: Branch, _ now: Now) {
         guard !branch.isRecovering else { return }
         byKey[branch.key]?.expiresNs = min(branch.expiresNs, now.monotonicNs + Branch.shortLeaseNs)
+        firstExpiryNs = min(firstExpiryNs, now.monotonicNs + Branch.shortLeaseNs)
     }
 }

@@ -225,7 +225,7 @@ extension Coordination {
     mutating func expireBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         guard !branches.isEmpty else { return }
         let nowNs = context.now.monotonicNs
-        for branch in branches.all where branch.expiresNs <= nowNs {
+        for branch in branches.expired(nowNs: nowNs) {
             guard branch.isPrepared, !branch.isRecovering else {
                 endBranch(of: branch.key, mayCommit: true, &store, &context)
                 continue
