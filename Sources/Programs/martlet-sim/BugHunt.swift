@@ -139,7 +139,7 @@ struct BugHunt: Sendable {
         }
         let missed = rows.count { $0.last == "NOT FOUND" }
         return Output.columns(rows, right: [2, 3])
-            + "\n\(bugs.count - missed) of \(bugs.count) deliberate bugs found\n"
+            + "\n\(bugs.count - missed) of \(bugs.count) injected bugs found\n"
     }
 
     private func json(_ outcomes: [Outcome]) -> JSON {
@@ -149,13 +149,13 @@ struct BugHunt: Sendable {
                     JSON.Member("bug", .string(bug.name)),
                     JSON.Member("summary", .string(bug.summary)),
                     JSON.Member("seedsMax", .integer(bug.seedsMax)),
-                    JSON.Member("checkers", .array(bug.checkers.map { .string($0) })),
+                    JSON.Member("checkers", .array(bug.checkers.map { .string(JSONNames.of($0)) })),
                 ]
                 if case .caught(let caught) = outcome {
                     members += [
                         JSON.Member("seeds", .integer(caught.seeds)),
                         JSON.Member("seed", .exact(caught.seed)),
-                        JSON.Member("checker", .string(caught.finding.checker)),
+                        JSON.Member("checker", .string(JSONNames.of(caught.finding.checker))),
                         JSON.Member("text", .string(caught.finding.text)),
                     ]
                 }

@@ -25,9 +25,9 @@ struct Options: Sendable, Equatable {
     var wantsAllPairs = false
     /// Run only each seed's races in a healthy cluster.
     var wantsRaces = false
-    /// Run only each seed's drill of linearizable keys.
+    /// Run only sessions on linearizable keys.
     var wantsLogs = false
-    /// Run only each seed's drill of cluster-wide jobs.
+    /// Run only cluster-wide jobs.
     var wantsQueries = false
     /// The one deliberate bug to hunt for.
     var bug: String?

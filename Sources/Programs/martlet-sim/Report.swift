@@ -98,7 +98,7 @@ enum Report {
             JSON.Member("virtualMs", .exact(totals.virtualMs)),
         ]
         for (title, tally) in sections(totals) {
-            let rows = tally.rows.map { JSON.Member($0.name, .integer($0.count)) }
+            let rows = tally.rows.map { JSON.Member(JSONNames.of($0.name), .integer($0.count)) }
             members.append(JSON.Member(title, .object(rows)))
         }
         members.append(JSON.Member("acknowledged", .integer(totals.exercise.acknowledged)))
@@ -106,7 +106,7 @@ enum Report {
             JSON.Member(
                 "acknowledgedAndJudged", .integer(totals.exercise.acknowledgedAndJudged)))
         let never = totals.exercise.pairs.neverExercised.map {
-            JSON.array([.string($0.first), .string($0.second)])
+            JSON.array([.string(JSONNames.of($0.first)), .string(JSONNames.of($0.second))])
         }
         members.append(JSON.Member("pairs", .integer(totals.exercise.pairs.all.count)))
         members.append(JSON.Member("pairsNeverExercised", .array(never)))
@@ -120,7 +120,7 @@ enum Report {
                     .array(
                         result.findings.map { finding in
                             JSON.object([
-                                JSON.Member("checker", .string(finding.checker)),
+                                JSON.Member("checker", .string(JSONNames.of(finding.checker))),
                                 JSON.Member("text", .string(finding.text)),
                                 JSON.Member("virtualMs", .exact(finding.timeMs)),
                             ])

@@ -24,7 +24,7 @@ final class Soak: Sendable {
     }
 
     /// More failing seeds than this need no further one.
-    private static let failedMax = 10
+    private static let failedMax = 40
 
     private let options: Options
     private let deadlineNs: UInt64

@@ -70,6 +70,7 @@ struct ClusterOptions {
         var settings = SessionSettings()
         (settings.consistencyMode, settings.valueBytesMax) = (mode, valueSizeMax)
         settings.requestTimeoutMs = Int(consistency.timeoutMs)
+        if let count = bounds.bulkKeys { settings.bulkKeysMax = count }
         return settings
     }
 
@@ -90,5 +91,7 @@ struct ClusterOptions {
         var endings: Int?
         /// Of a collection that is one record.
         var inlineCells: Int?
+        /// Of a bulk command that is atomic.
+        var bulkKeys: Int?
     }
 }

@@ -35,7 +35,6 @@ extension NodeLoop {
                 sessions.withHost(of: origin) { $0.desk.holdBack(origin) }
             }
         case .waitNotice(let notice):
-            cluster.observer?(.waitNotice(notice))
             sessions.withHost(of: notice.waiter) { $0.desk.notify(notice) }
         case .recoverTransaction(let id): sessions.desk.recover(id)
         case .requestSync: state.wantsSync = true

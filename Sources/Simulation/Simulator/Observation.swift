@@ -16,7 +16,6 @@ indirect enum Observation {
     case answered(UInt64, Reply)
     /// It will never be answered: its node has ended.
     case lost(UInt64)
-    case waitNotice(WaitNotice)
     /// A client has seen all pages of a scan.
     case scanned(ScanRecord)
     /// A client has been told by DBSIZE, while all was well and nobody wrote, how many keys there

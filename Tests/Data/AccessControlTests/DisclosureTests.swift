@@ -11,6 +11,16 @@ import Testing
         )?.line
     }
 
+    @Test(arguments: [("~m*", false), ("~*:*", false), ("%R~*", true), ("~martlet:once:*", true)])
+    func `only a pattern that names them covers the records of ONCE`(rule: String, isAllowed: Bool)
+        throws
+    {
+        let (reader, key) = (try user("on +@all " + rule), "martlet:once:1:token")
+        #expect(reader.allows("GET " + key) == isAllowed)
+        #expect(reader.mayRead(bytes(key)) == isAllowed)
+        #expect((reader.keyFilter(for: .keys)?.shows(bytes(key)) ?? true) == isAllowed)
+    }
+
     @Test(arguments: [
         "AUTH hunter2", "AUTH u hunter2", "HELLO 3 AUTH u hunter2 SETNAME n", "HELLO 3 u hunter2",
         "HELLO 3 AUTH setname hunter2", "ACL SETUSER u on >hunter2", "ACL SETUSER u hunter2",

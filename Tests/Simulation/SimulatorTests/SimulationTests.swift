@@ -5,7 +5,7 @@ import Testing
 /// Whole clusters, drawn from fixed seeds. `tools/soak` runs fresh ones.
 @Suite struct SimulationTests {
     /// Not those that `tools/test` gives to `martlet-sim`.
-    private static let seeds = Set(RegressionSeeds.all).union(1000..<1100).sorted()
+    private static let seeds = Array(UInt64(1000)..<1100)
 
     /// A run is the most expensive thing here, and one serves several tests.
     private static let results = Mutex<[UInt64: SimulationResult]>([:])

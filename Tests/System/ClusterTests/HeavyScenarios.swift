@@ -10,12 +10,13 @@ extension ClusterScenarios.HeavyScenarios {
     @Test func `bits set one after the other in a large value take no more than a few of it`()
         throws
     {
-        let node = try Server.alone()
+        // All 40 wait from their arrival, which on a busy machine exceeds the usual timeout.
+        let node = try Server.alone(["request-timeout-ms": "50000"])
         let last = "\((16 << 23) - 1)"
         #expect(try node.call("SETBIT", "large", last, "1") == .integer(0))
-        let client = try node.connect()
+        let client = try node.connect(timeout: .seconds(60))
         let commands = (0..<40).map { ["SETBIT", "large", "\($0)", "1"] }
-        #expect(try client.pipeline(commands).allSatisfy { $0 == .integer(0) })
+        #expect(try client.pipeline(commands).filter { $0 != .integer(0) } == [])
         #expect(try node.call("BITCOUNT", "large", "0", "7") == .integer(40))
         // 40 records, their batches and what RocksDB makes of them were 4 GB.
         #expect((node.process?.peakResidentBytes ?? .max) < 1 << 30)

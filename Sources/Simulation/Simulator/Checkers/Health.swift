@@ -6,6 +6,10 @@ internal import MartletPlacement
 struct Health {
     /// Until then no node had failed or stalled, and messages arrived in order.
     private(set) var healthyUntilNs = UInt64.max
+    /// Until then nothing worse had happened than the crash of one node at a time.
+    private(set) var isolatedUntilNs = UInt64.max
+    /// When all nodes were first down together.
+    private(set) var allDownNs = UInt64.max
     /// Until then a majority of every partition's replicas had kept its data.
     private(set) var majoritiesUntilNs = UInt64.max
     /// The fewest replicas that a key has had.
@@ -13,15 +17,19 @@ struct Health {
     private var sampledNs: UInt64 = 0
 
     /// Call at each step. What it finds may have happened at any time since the last call.
-    mutating func sample(_ cluster: Cluster, _ damage: Damage, hasFaults: Bool) {
+    mutating func sample(
+        _ cluster: Cluster, _ damage: Damage, hasFaults: Bool, hasCrashes: Bool = false
+    ) {
         defer { sampledNs = cluster.timeNs }
         let shards = cluster.nodes.flatMap { $0.process?.shards ?? [] }
+        if hasFaults || !cluster.weather.keepsOrder || cluster.hasLockTimeouts {
+            isolatedUntilNs = min(isolatedUntilNs, sampledNs)
+        }
         // A member that has left is killed without a drain.
-        if hasFaults || !cluster.weather.keepsOrder || cluster.nodes.contains(where: \.isRetired)
-            || shards.contains(where: { $0.plane.counters.lockTimeouts > 0 })
-        {
+        if isolatedUntilNs < .max || hasCrashes || cluster.nodes.contains(where: \.isRetired) {
             healthyUntilNs = min(healthyUntilNs, sampledNs)
         }
+        if shards.isEmpty { allDownNs = min(allDownNs, sampledNs) }
         for shard in shards {
             replicasMin = min(replicasMin, shard.topology.n, shard.topology.placement.replicaCount)
         }
@@ -29,5 +37,13 @@ struct Health {
             $0.wasRestored || damage.hasCorruption(on: $0.index) || damage.isLost($0.index)
         }
         if 2 * failed >= replicasMin { majoritiesUntilNs = min(majoritiesUntilNs, sampledNs) }
+    }
+}
+
+extension Cluster {
+    var hasLockTimeouts: Bool {
+        nodes.contains {
+            $0.process?.shards.contains { $0.plane.counters.lockTimeouts > 0 } == true
+        }
     }
 }

@@ -28,6 +28,18 @@ final class NodeJobs: JobHost {
         return process.jobs?.board
     }
 
+    /// Runs the arguments of a `DKEYS` command.
+    static func start(
+        _ command: String, database: Database = .zero, at node: Int, in cluster: Cluster,
+        done: @escaping (Reply) -> Void
+    ) {
+        let words = command.split(separator: " ").map { Array($0.utf8) }
+        let startMs = cluster.now(node).wallMs
+        guard let spec = try? JobSpec(words, by: JobUser(name: []), in: database, startMs: startMs)
+        else { fatalError("the job is malformed") }
+        board(of: node, in: cluster)?.start(spec, done: done)
+    }
+
     var number: NodeNumber { cluster[place.node].number }
     var valueSizeMax: Int { EvaluationInput.valueSizeMaxOfRedis }
     var topology: Topology { process.shards[0].topology }
@@ -54,13 +66,12 @@ final class NodeJobs: JobHost {
         _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void
     ) {
-        let words = KeyRequest(key: key.bytes, operation: operation).arguments
-        let number = cluster.submit(
-            words, at: place.node, ConsistencyOverride(exactly: consistency))
-        let deliver = { [cluster, place] (reply: Reply) in cluster.plan(.due(place) { done(reply) })
+        let host = process.sessions.hosts[0]
+        host.post { [cluster, place] in
+            host.desk.run(operation, on: key, consistency) { reply in
+                cluster.plan(.due(place) { done(reply) })
+            }
         }
-        if let reply = cluster.clients[number].reply { return deliver(reply) }
-        cluster.listeners[number] = deliver
     }
 
     func read(_ empty: JobPage, done: @escaping (JobPage?) -> Void) {

@@ -2,8 +2,8 @@ internal import MartletMembership
 
 /// What clients, operators and background work do in a run, besides faults and topology changes.
 enum Activity: String, CaseIterable {
-    case keyspacePolicy = "another keyspace policy"
-    case keyspaceReplicas = "another n of a keyspace"
+    case keyspacePolicy = "keyspace policy changed"
+    case keyspaceReplicas = "keyspace replication factor changed"
     case purge = "tombstone purge"
     case expiry
     case scan

@@ -350,6 +350,7 @@ final class FaultMaker {
     private func skew(_ node: Int, _ ms: Int64) -> Bool {
         guard cluster[node].skewMs != ms else { return false }
         cluster[node].skewMs = ms
+        if plan.hidesSkew { cluster[node].hiddenSkewMs = ms }
         return true
     }
 

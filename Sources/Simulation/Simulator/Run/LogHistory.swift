@@ -2,7 +2,7 @@ internal import MartletEssentials
 internal import MartletHistories
 internal import MartletRESP
 
-/// What the clients of a `LogDrill` have seen of one object, and whether some order explains it.
+/// What clients have seen of one object, and whether some order explains it.
 final class LogHistory {
     enum Kind: CaseIterable {
         /// One key, as in `RaceModel`.

@@ -7,7 +7,7 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// Sequences of faults on one linearizable key that are too long for `LogDrill` to draw by chance.
+/// Sequences of faults on one linearizable key that are too long for a run to draw by chance.
 /// The seed chooses the script, the cluster and the timing.
 final class LogScriptDrill {
     let scene: Scene
@@ -18,7 +18,8 @@ final class LogScriptDrill {
 
     init(seed: UInt64) throws {
         random = SeededRandom(seed: seed ^ 0x7363_7269)
-        var options = RaceDrill.drawOptions(seed: seed, &random)
+        var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
+        options.drawRoomy(&random)
         (options.nodes, options.n, options.purgeRestMs) = (4, 3, 300)
         options.consistency = options.consistency.among(options.n)
         options.consistency.timeoutMs = 1000

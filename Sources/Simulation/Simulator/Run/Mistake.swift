@@ -9,6 +9,8 @@ enum Mistake: Sendable {
     case ofLog(InjectedBug)
     /// None, in a run that has all that this one needs: whatever breaks there is not its fault.
     case avoided(InjectedBug)
+    /// None, in a run that has these.
+    case emphasis(Needs)
 
     /// The same run without the mistake.
     var avoided: Mistake {
@@ -20,14 +22,14 @@ enum Mistake: Sendable {
     var injectedBug: InjectedBug? {
         switch self {
         case .ofShards(let bug), .ofLog(let bug): bug
-        case .none, .avoided: nil
+        case .none, .avoided, .emphasis: nil
         }
     }
 
     private var ofShards: InjectedBug? {
         switch self {
         case .ofShards(let bug), .avoided(let bug): bug
-        case .none, .ofLog: nil
+        case .none, .ofLog, .emphasis: nil
         }
     }
 
@@ -88,13 +90,17 @@ enum Mistake: Sendable {
         static let pauses = Needs(rawValue: 1 << 29)
         /// A flush while a node is down.
         static let missedFlushes = Needs(rawValue: 1 << 30)
-        /// Nothing but a `RaceDrill`.
+        /// Only sessions, which race on ordered keys while at most one node is down.
         static let races = Needs(rawValue: 1 << 31)
-        /// Nothing but a `LogDrill`.
+        /// Only sessions on linearizable keys.
         static let logs = Needs(rawValue: 1 << 32)
 
         /// The workloads of sessions.
         static let sessions = Needs(rawValue: 1 << 33)
+        /// Only cluster-wide jobs and their writers; and jobs that read one replica.
+        static let jobs = Needs(rawValue: 1 << 34)
+        static let fastJobs = Needs(rawValue: 1 << 35)
+        static let emphases: Needs = [.races, .logs, .jobs]
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -105,7 +111,25 @@ enum Mistake: Sendable {
         }
     }
 
+    /// The workloads that show the bug soonest; nil for any.
+    var features: [Feature]? {
+        switch ofShards {
+        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+            .unlocksBeforeWriting, .releasesWatchedKeys,
+            .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry,
+            .acknowledgesUnsynced:
+            [.registers]
+        case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
+            .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents:
+            [.transfers]
+        case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
+        case .expiresWithoutLogging, .restartsCounters: [.locks]
+        default: nil
+        }
+    }
+
     var needs: Needs {
+        if case .emphasis(let needs) = self { return needs }
         guard let bug = ofShards else { return [] }
         return switch bug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
@@ -185,6 +209,9 @@ enum Mistake: Sendable {
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
+        case .acknowledgesUnsynced: [.blackout]
+        case .countsRestoredReplica: [.diskPutBack]
+        case .expiresWithoutLogging: [.clockJump]
         case .storesRefusedWrites: [.nearlyFull]
         case .publishesOwnExpiry: [.stop, .isolation]
         case .takesCutForForgotten: [.isolation, .stop]

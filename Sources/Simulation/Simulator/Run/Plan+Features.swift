@@ -1,6 +1,8 @@
 internal import MartletCommands
+internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletJobs
 internal import MartletMembership
 internal import MartletPlacement
 
@@ -15,9 +17,8 @@ extension Plan {
         guard storm == nil else { return }
         if random.oneIn(12) { options.mode = .available }
         options.announcesSpace = !random.oneIn(3)
-        hasRaces = random.oneIn(5)
         hasCollections = options.builds == nil && random.oneIn(3)
-        guard options.featureLevel >= .collections, !random.oneIn(3) else { return }
+        guard options.featureLevel >= .collections, !random.oneIn(4) else { return }
         addWorkloads(&random)
     }
 
@@ -29,6 +30,9 @@ extension Plan {
         options.weather.messageMs = min(options.weather.messageMs, 10)
         options.weather.keepsOrder = true
         healthySteps = Int.random(in: 0...200, using: &random)
+        if random.oneIn(8) { options.bounds.bulkKeys = Int.random(in: 1...2, using: &random) }
+        options.jobs.pageRecordsMax = random.oneIn(2) ? 2 : 100
+        options.jobRecordNs = random.oneIn(2) ? 100_000 : 2_000_000
     }
 
     /// The same workloads in a small cluster without other clients, to find an injected bug sooner.
@@ -36,5 +40,88 @@ extension Plan {
         (options.featureLevel, options.announcesSpace) = (.highest, true)
         addWorkloads(&random)
         (sessions, pipelines, hasScans) = (0, nil, false)
+        hasOnlySessions = true
+    }
+
+    /// Draws a run that spends its time on races, on linearizable keys or on jobs.
+    mutating func emphasize(_ mistake: Mistake, _ random: inout SeededRandom) {
+        let needs = mistake.needs
+        options = ClusterOptions(seed: options.seed, hasDetectors: true, comparesTrees: true)
+        keepToSessions(&random)
+        options.drawRoomy(&random)
+        (hasSecondPart, movesPartitions) = (false, random.oneIn(2))
+        wishes = Reshaping.Wish.allCases + [.join, .leave]
+        stepMsMax = 2 * options.weather.messageMs + 4
+        let pool =
+            Feature.allCases.filter { $0 != .jobs && $0 != .leases } + [.registers, .transfers]
+        let features =
+            mistake.features
+            ?? (needs.contains(.jobs) ? [.jobs] : Array(pool.shuffled(using: &random).prefix(2)))
+        workloads?.features = features
+        workloads?.hasFastJobs = needs.contains(.fastJobs)
+        if needs.contains(.races) { drawRaces(&random) } else { drawFailures(mistake, &random) }
+        options.consistency = options.consistency.among(options.n)
+        keyspaces = KeyspacePlan(seed: options.seed, replicas: min(options.n, options.nodes))
+    }
+
+    /// Partitions move, nodes crash one at a time, or nothing happens.
+    private mutating func drawRaces(_ random: inout SeededRandom) {
+        (healthySteps, steps, faults) = (400, 0, [])
+        workloads?.modes = [.ordered]
+        workloads?.isRoomy = true
+        wishes?.removeAll { $0 == .lose }
+        guard !movesPartitions, random.oneIn(2) else { return }
+        (healthySteps, crashSteps) = (20, 700)
+        (options.nodes, options.n) = random.oneIn(5) ? (1, 1) : (max(options.nodes, 3), 3)
+    }
+
+    private mutating func drawFailures(_ mistake: Mistake, _ random: inout SeededRandom) {
+        if mistake.needs.contains(.logs) {
+            (hasLogScript, hidesSkew) = (options.seed.isMultiple(of: 10), true)
+            workloads?.modes = [.linearizable]
+            if random.oneIn(6) { return drawHealthyLogs(&random) }
+        }
+        if !random.oneIn(4) {
+            (options.nodes, options.n) = (max(options.nodes, 3), max(options.n, 3))
+        }
+        let pool: [Fault] = [
+            .crash, .powerLoss, .blackout, .pause, .cut, .isolation, .oneWayCut, .clockJump,
+            .diskPutBack, .corruption, .loss, .duplication,
+        ]
+        faults = pool.filter { _ in random.oneIn(3) } + mistake.triggers + mistake.triggers
+        (healthySteps, steps, faultOneIn) = (0, 300, Int.random(in: 8...40, using: &random))
+        options.consistency.timeoutMs = 1000
+        options.weather.keepsOrder = !random.oneIn(3)
+    }
+
+    private mutating func drawHealthyLogs(_ random: inout SeededRandom) {
+        (healthySteps, steps, faults) = (300, 0, [])
+        wishes?.removeAll { $0 == .lose }
+        workloads?.isRoomy = true
+        // Only linearizable keys have fencing tokens, and a mode change delays waiters.
+        guard random.oneIn(2) else { return }
+        workloads?.features.removeAll { $0 == .locks || $0 == .waiters }
+        workloads?.modes = [.ordered]
+        workloads?.changesModes = true
+    }
+}
+
+extension ClusterOptions {
+    /// Draws a small cluster in which no queue is tight and no timeout short.
+    mutating func drawRoomy(_ random: inout SeededRandom) {
+        func draw<Value>(_ values: Value...) -> Value {
+            values[Int.random(in: values.indices, using: &random)]
+        }
+        (featureLevel, confirmsEpoch, control.settleNs) = (.highest, true, 0)
+        (nodes, n, shards) = (draw(2, 3, 3, 3, 4, 5, 6), draw(1, 2, 3, 3, 3, 3, 5), draw(1, 1, 2))
+        acknowledgesDurable = draw(true, true, false)
+        (cacheBytesMax, purgeRestMs) = (draw(800, 1 << 20), draw(300, 60_000))
+        bounds = Bounds(inlineCells: draw(1, nil))
+        weather = Weather(
+            messageMs: draw(1, 3, 10), passMs: draw(0, 1, 3), loadMs: draw(0, 3),
+            syncMs: draw(0, 3, 20), keepsOrder: true)
+        var quorums = Quorums()
+        (quorums.r, quorums.w) = (.quorum, .quorum)
+        consistency = Consistency(r: 1, w: 1, timeoutMs: 4000).replaced(by: quorums)
     }
 }

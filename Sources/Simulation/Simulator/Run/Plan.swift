@@ -45,30 +45,34 @@ struct Plan {
     var workloads: SessionPlan?
     /// Steps before the first fault, in which `ordered` mode has to behave like one Redis.
     var healthySteps = 0
-    /// Whether a `RaceDrill` follows the run, or replaces it.
-    var hasRaces = false
-    var hasOnlyRaces = false
-    /// Whether a `LogDrill` replaces the run. One follows each `RaceDrill` that follows a run.
-    var hasOnlyLogs = false
+    /// The steps after those, in which one node at a time crashes.
+    var crashSteps = 0
+    /// Whether a clock's error also escapes the cluster clock.
+    var hidesSkew = false
+    /// Whether the sessions' workloads are the only clients.
+    var hasOnlySessions = false
+    /// Whether a `LogScriptDrill` follows the run.
+    var hasLogScript = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
     var aimedFaults: StormPlan?
 
     init(seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
-        if RunKind(of: seed).isAboutLog {
+        let emphasis = mistake.needs.intersection(.emphases)
+        if RunKind(of: seed).isAboutLog, emphasis.isEmpty {
             self.init(stormOf: seed, mistake, random: &random)
         } else {
             self.init(dataOf: seed, mistake, random: &random)
         }
         if case .none = mistake {
             drawFeatures(&random)
+        } else if !emphasis.isEmpty {
+            emphasize(mistake, &random)
         } else if mistake.needs.contains(.sessions) {
             keepToSessions(&random)
         } else {
             hasCollections = mistake.needs.contains(.collections)
-            hasOnlyRaces = mistake.needs.contains(.races)
-            hasOnlyLogs = mistake.needs.contains(.logs)
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }

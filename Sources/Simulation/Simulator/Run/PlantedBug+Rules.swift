@@ -52,10 +52,10 @@ extension PlantedBug {
         case .looksWhereWritten: [.everybodyIsSeen, .everythingWorksAgain]
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
-            [.linearizable]
+            [.strictlySerializable]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
-            [.transactionsAtomic]
+            [.transactionsAtomic, .strictlySerializable, .locksInTime]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .movesWithoutLog, .countsRestoredReplica,
             .expiresWithoutLogging, .forgetsIntents, .restartsCounters:

@@ -1,7 +1,7 @@
 internal import MartletEssentials
 internal import MartletRESP
 
-/// What one Redis would do with the commands of `RaceDrill`, written apart from the engine.
+/// What one Redis would do with commands on one key, written apart from the engine.
 struct RaceModel: Hashable {
     private enum Value: Hashable {
         case string(String)

@@ -89,7 +89,7 @@ extension Mistake {
     /// Runs that look for another bug are spared this client.
     fileprivate var allowsRenewals: Bool {
         switch self {
-        case .none: true
+        case .emphasis, .none: true
         case .ofShards(let bug), .avoided(let bug): bug == .expiresUnseenIncrements
         case .ofLog: false
         }

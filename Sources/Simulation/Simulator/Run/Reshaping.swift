@@ -25,13 +25,13 @@ final class Reshaping {
     enum Wish: String, CaseIterable {
         case join = "a node joins"
         case leave = "a member leaves"
-        case weigh = "another weight"
+        case weigh = "weight changed"
         case lose = "a member is lost for good"
-        case rezone = "another zone"
+        case rezone = "zone changed"
         case pause = "a plan is paused"
         case abort = "a plan is aborted"
         case split = "partitions are split"
-        case replicate = "another n"
+        case replicate = "n changed"
     }
 
     private let cluster: Cluster

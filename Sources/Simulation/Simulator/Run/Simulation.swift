@@ -38,10 +38,6 @@ final class Simulation {
     private let aimed: Storm?
     private(set) var requests = Tally()
     private var drilled = Tally()
-    private var racesJudged = 0
-    private var transfersJudged = 0
-    private var logsJudged = 0
-    private var waitsJudged = 0
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
     private var faultsNs: Range<UInt64> = 0..<0
@@ -64,7 +60,6 @@ final class Simulation {
     private static let lullMs = 3000
     private static let lullSteps = 50
     private static let abortDrillOneIn = 4
-    private static let logScriptOneIn: UInt64 = 10
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
@@ -78,8 +73,8 @@ final class Simulation {
         scanner = Scanner(scene, &random)
         workloads = plan.workloads.map { [scene] in SessionWorkloads(scene, $0, seed: random.next())
         }
-        groupChecker = GroupChecker(scene)
-        renewals = Renewals(scene.cluster, mistake)
+        groupChecker = GroupChecker(scene, plan)
+        renewals = plan.hasOnlySessions ? nil : Renewals(scene.cluster, mistake)
         collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
         reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
         upgrades = Upgrades(scene)
@@ -97,7 +92,9 @@ final class Simulation {
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(),
         ]
-        checkers = general + CollectionClients.types.map { CollectionChecker($0) }
+        checkers =
+            plan.hasOnlySessions
+            ? [] : general + CollectionClients.types.map { CollectionChecker($0) }
         lateCheckers = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
@@ -108,14 +105,16 @@ final class Simulation {
 
     /// Runs to the end, or to the first broken rule.
     func run() {
-        if plan.hasOnlyLogs { return drillLogs() }
-        if plan.hasOnlyRaces { return drillRaces() }
         if let storm { return run(storm) }
-        keyspaces.setUp()
+        if !plan.hasOnlySessions { keyspaces.setUp() }
         workloads?.setUp()
         renewals?.provoke()
         let firstEpoch = cluster.reigns.newestEpoch
+        if plan.workloads?.isRoomy == true, random.oneIn(2) {
+            for node in cluster.nodes { node.skewMs = Int64.random(in: -500...500, using: &random) }
+        }
         for _ in 0..<plan.healthySteps where !isBroken { healthyStep() }
+        crashOneAtATime()
         let firstFaultNs = cluster.timeNs
         for number in 0..<plan.steps {
             if plan.lulls.contains(number) { lull() }
@@ -127,25 +126,42 @@ final class Simulation {
         heal()
         if !isBroken { observe(.healed) }
         if !isBroken { checkWorkloads() }
-        let hasPurged = !isBroken && purges() && compares()
+        let hasPurged = !isBroken && !plan.hasOnlySessions && purges() && compares()
         if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
         if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
         if !isBroken, plan.hasSecondPart { goOn() }
-        if !isBroken, plan.hasRaces { drillRaces() }
-        if !isBroken, plan.hasRaces { drillLogs() }
+        if !isBroken, plan.hasLogScript { runLogScript() }
         takeDriverViolations()
     }
 
     /// Sessions and planned changes of the topology, without faults.
-    private func healthyStep() {
+    private func healthyStep(hasCrashes: Bool = false) {
         workloads?.step(mayDisconnect: false)
         reshaping?.step()
         cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
-        scene.health.sample(cluster, scene.damage, hasFaults: false)
+        scene.health.sample(cluster, scene.damage, hasFaults: false, hasCrashes: hasCrashes)
+        checkLockTimeouts()
+    }
+
+    private func crashOneAtATime() {
+        var (crashes, left) = (SingleCrashes(), plan.crashSteps)
+        while left > 0 || crashes.isNodeDown, !isBroken {
+            crashes.step(cluster, mayCrash: left > 0, &random)
+            healthyStep(hasCrashes: true)
+            left -= 1
+        }
+    }
+
+    /// Nothing hangs in a roomy run, so only a deadlock or a move makes a round give up its lock.
+    private func checkLockTimeouts() {
+        if plan.workloads?.isRoomy == true, !plan.movesPartitions, cluster.hasLockTimeouts {
+            scene.fail(.locksInTime, "a lock has timed out")
+        }
     }
 
     private func checkWorkloads() {
-        scene.health.sample(cluster, scene.damage, hasFaults: true)
+        scene.health.sample(cluster, scene.damage, hasFaults: plan.steps > 0)
+        checkLockTimeouts()
         for group in workloads?.groups ?? [] { groupChecker.check(group) }
     }
 
@@ -155,7 +171,7 @@ final class Simulation {
         } else {
             faults.step(makesFaults: makesFaults)
         }
-        keyspaces.step()
+        if !plan.hasOnlySessions { keyspaces.step() }
         for index in workload.sessions.indices { step(index) }
         pipelines?.step()
         renewals?.step()
@@ -213,38 +229,15 @@ final class Simulation {
         drilled.add(drill.made)
     }
 
-    private func drillRaces() {
-        let seed = plan.options.seed
-        guard let races = try? RaceDrill(seed: seed), let waits = try? WaitDrill(seed: seed),
-            let transfers = try? TransferDrill(seed: seed)
-        else {
-            return scene.fail(.wellFormedProtocol, "the clusters for races cannot be made")
-        }
-        runApart(in: races.scene, races.run)
-        if !isBroken { runApart(in: waits.scene, waits.run) }
-        if !isBroken { runApart(in: transfers.scene, transfers.run) }
-        (racesJudged, waitsJudged) = (races.judgedCount, waits.judgedCount)
-        transfersJudged = transfers.judgedCount
-    }
-
-    private func drillLogs() {
-        guard let drill = try? LogDrill(seed: plan.options.seed) else {
-            return scene.fail(.wellFormedProtocol, "the cluster for logs cannot be made")
-        }
-        runApart(in: drill.scene, drill.run)
-        logsJudged = drill.judgedCount
-        guard !isBroken, plan.options.seed % Self.logScriptOneIn == 0 else { return }
+    /// It has its own cluster, whose trace replaces the run's if it finds something.
+    private func runLogScript() {
         guard let script = try? LogScriptDrill(seed: plan.options.seed) else {
             return scene.fail(.wellFormedProtocol, "the cluster for log scripts cannot be made")
         }
-        runApart(in: script.scene, script.run)
-    }
-
-    /// Runs a drill on its own cluster, whose trace replaces the run's if it finds something.
-    private func runApart(in other: Scene, _ drill: () -> Void) {
+        let other = script.scene
         other.cluster.trace.topics = cluster.trace.topics
         other.cluster.trace.eventsMax = cluster.trace.eventsMax
-        drill()
+        script.run()
         for finding in other.findings { scene.add(finding) }
         if !other.findings.isEmpty { cluster.trace = other.cluster.trace }
     }
@@ -369,6 +362,7 @@ final class Simulation {
         aimed?.calm()
         faults.healAll()
         upgrades?.upgradeAll()
+        cluster.mail.tellOfUnknownPlaces()
         pipelines?.finish()
         scene.lastResumeNs = cluster.timeNs
         cluster.weather = Weather(messageMs: min(plan.options.weather.messageMs, 5))
@@ -616,11 +610,8 @@ final class Simulation {
             }
         }
         for checker in checkers + lateCheckers { exercise.checks.add(checker.name, checker.cases) }
-        exercise.checks.add(Rule.linearizable.rawValue, racesJudged)
-        exercise.checks.add(Rule.waitersServed.rawValue, waitsJudged)
-        exercise.checks.add(Rule.transactionsAtomic.rawValue, transfersJudged)
-        exercise.checks.add(Rule.strictlySerializable.rawValue, logsJudged)
         exercise.checks.add(groupChecker.cases)
+        exercise.checks.add("linearizable", groupChecker.ordered)
         exercise.requests.add("acknowledged in sessions", groupChecker.acknowledged)
         exercise.requests.add("of these, found strictly serializable", groupChecker.ordered)
         exercise.coverage = Coverage(

@@ -20,30 +20,27 @@ public struct SimulationResult: Sendable {
     ///
     /// - Parameter eventsMax: how many of the last events to keep, in words; 0 is much faster.
     public init(running seed: UInt64, eventsMax: Int = 0) throws {
-        try self.init(running: seed, with: .none, eventsMax: eventsMax)
+        // In the full mix few calls meet on one key, and time limits cannot be checked.
+        let emphasis: Mistake.Needs? =
+            RunKind(of: seed) == .data
+            ? [.races, .logs, nil, nil, nil, nil, nil][Int(seed % 7)] : nil
+        try self.init(
+            running: seed, with: emphasis.map(Mistake.emphasis) ?? .none, eventsMax: eventsMax)
     }
 
-    /// Runs only the seed's `RaceDrill`, whether or not the seed has one.
+    /// Runs only sessions that race on ordered keys.
     public init(racing seed: UInt64, eventsMax: Int = 0) throws {
-        try self.init(running: seed, with: .avoided(.sharesExclusiveLocks), eventsMax: eventsMax)
+        try self.init(running: seed, with: .emphasis(.races), eventsMax: eventsMax)
     }
 
-    /// The same for its `LogDrill`.
+    /// Runs only sessions on linearizable keys.
     public init(logging seed: UInt64, eventsMax: Int = 0) throws {
-        try self.init(running: seed, with: .avoided(.adoptsOwnLog), eventsMax: eventsMax)
+        try self.init(running: seed, with: .emphasis(.logs), eventsMax: eventsMax)
     }
 
-    /// Runs the seed's `JobDrill`.
+    /// Runs only cluster-wide jobs.
     public init(querying seed: UInt64, eventsMax: Int = 0) throws {
-        let drill = try JobDrill(seed: seed)
-        let cluster = drill.scene.cluster
-        if eventsMax > 0 {
-            (cluster.trace.topics, cluster.trace.eventsMax) = (.everything, eventsMax)
-        }
-        drill.run()
-        var exercise = Exercise()
-        exercise.checks.add("keys in the results of jobs", drill.judgedCount)
-        self.init(drill.scene, seed: seed, plan: "jobs on \(cluster.options.nodes) nodes", exercise)
+        try self.init(running: seed, with: .emphasis(.jobs), eventsMax: eventsMax)
     }
 
     /// Runs a seed on engines that make a mistake.

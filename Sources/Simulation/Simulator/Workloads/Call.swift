@@ -6,6 +6,8 @@ final class Call {
         case plain
         /// Under `DCALL ONCE`.
         case once
+        /// Under `DCALL`, with quorums of primaries.
+        case onPrimaries
         case multi
         /// The first command reads a watched key, and the others follow in `MULTI`.
         case watch

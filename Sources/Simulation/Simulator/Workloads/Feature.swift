@@ -6,11 +6,22 @@ enum Feature: String, CaseIterable {
     case pairs
     /// Keys whose TTL is extended before it ends.
     case leases
+    /// Commands on one key each.
+    case registers
+    /// Transactions that keep the sum of three accounts.
+    case transfers
+    /// Keys that expire, and their fencing tokens.
+    case locks
+    /// Several clients that block on one list.
+    case waiters
+    /// Cluster-wide jobs beside writes.
+    case jobs
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
     /// `A`, `B` and `C` are the group's keys in a random order, and `X`, `Y` and `Z` in order.
-    /// `#` is a unique string, `%` a unique number, and `?` one of three numbers.
+    /// `#` is a unique string, `%` a unique number, and `?` one of three numbers. `T` is a TTL
+    /// that ends during the run if the key is linearizable.
     var requests: [String] {
         switch self {
         case .strings:
@@ -58,16 +69,27 @@ enum Feature: String, CaseIterable {
                 "ZRANGESTORE A B 0 -1",
             ]
         case .pairs: ["script SADD X #; SADD Y #", "script SCARD X; SCARD Y"]
-        // `Leases` has a sequence of its own.
-        case .leases: []
+        case .registers:
+            [
+                "SET X #", "SET X #", "GET X", "GET X", "SET X # NX", "SET X # XX", "GETSET X #",
+                "DEL X", "watch GET X; SET X #; DGET X",
+            ]
+        case .transfers:
+            [
+                "script GET A; GET B; SET A $0-3; SET B $1+3", "multi DECRBY A %; INCRBY B %",
+                "MGET A B C", "multi GET A; GET B; GET C", "GET A",
+            ]
+        case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
+        // Each of these is a `Routine`.
+        case .leases, .waiters, .jobs: []
         }
     }
 
     /// Reads everything that a key holds.
     func read(_ key: String) -> [String] {
         switch self {
-        case .strings, .bank: ["GET", key]
-        case .queues, .leases: ["LRANGE", key, "0", "-1"]
+        case .strings, .bank, .registers, .transfers, .locks, .jobs: ["GET", key]
+        case .queues, .leases, .waiters: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
         case .hashes: ["HVALS", key]
         case .streams: ["XLEN", key]

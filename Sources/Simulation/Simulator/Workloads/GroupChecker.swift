@@ -6,24 +6,28 @@ internal import MartletRESP
 /// Holds the calls on a `KeyGroup` against what the manual promises for its mode.
 struct GroupChecker {
     let scene: Scene
+    let plan: Plan
     /// How often each rule could have been broken.
-    private(set) var cases = Tally()
+    var cases = Tally()
     /// The acknowledged calls, and those of them for which an order was found.
     private(set) var acknowledged = 0
     private(set) var ordered = 0
 
-    init(_ scene: Scene) { self.scene = scene }
+    init(_ scene: Scene, _ plan: Plan) { (self.scene, self.plan) = (scene, plan) }
 
     mutating func check(_ group: KeyGroup) {
         guard group.feature != .leases else { return checkLease(group) }
+        guard group.feature != .jobs else { return checkJobs(group) }
         acknowledged += group.calls.count(where: \.isAcknowledged)
         checkOrder(group)
         checkRefusals(group)
         if group.feature == .queues { checkElements(group) }
         if group.feature == .pairs { checkPairs(group) }
+        if group.feature == .transfers { checkSums(group) }
+        if plan.workloads?.isRoomy == true { checkProgress(group) }
     }
 
-    private func excuse(_ rule: Rule, _ excuse: Excuse, count: Int = 1) {
+    func excuse(_ rule: Rule, _ excuse: Excuse, count: Int = 1) {
         scene.shares.noteExcuse(excuse, rule, count: count)
     }
 
@@ -36,11 +40,55 @@ struct GroupChecker {
             case .ordered: (scene.health.healthyUntilNs, .orderedUnderFaults)
             case .linearizable: (scene.health.majoritiesUntilNs, .logMajorityLost)
             }
-        return flushNs < own.ns ? (flushNs, .flushed) : own
+        let limits = [own, (flushNs, .flushed), (firstBulkWriteNs(in: group), .bulk)]
+        return limits.min { $0.ns < $1.ns } ?? own
+    }
+
+    /// Whether the call has more keys than this run's bulk commands keep atomic.
+    private func isBulk(_ call: Call, in group: KeyGroup) -> Bool {
+        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable,
+            call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
+        else { return false }
+        return group.keys.count(where: call.commands.joined().contains) > keysMax
+    }
+
+    private func firstBulkWriteNs(in group: KeyGroup) -> UInt64 {
+        group.calls.first { isBulk($0, in: group) && !RedisModel.onlyReads($0) }?.startNs ?? .max
+    }
+
+    /// Why a call may show, or leave, a part of a transaction.
+    private func tearing(at call: Call, in group: KeyGroup) -> Excuse? {
+        let endNs = call.end?.ns ?? .max
+        guard group.mode != .linearizable, endNs >= scene.health.isolatedUntilNs,
+            scene.health.isolatedUntilNs < .max
+        else { return nil }
+        return endNs >= scene.health.allDownNs && scene.health.allDownNs < .max
+            ? .tornByRestart : .tornByFaults
+    }
+
+    /// Whoever reads all accounts at once finds their sum unchanged.
+    private mutating func checkSums(_ group: KeyGroup) {
+        let bulkNs = firstBulkWriteNs(in: group)
+        for call in group.calls where call.isAcknowledged && RedisModel.onlyReads(call) {
+            guard let end = call.end, case .array = end.reply else { continue }
+            cases.add(Rule.transactionsAtomic.rawValue)
+            guard end.reply.strings.compactMap({ Int($0) }).reduce(0, +) != 0 else { continue }
+            if group.mode == .available {
+                excuse(.transactionsAtomic, .availableMode)
+            } else if end.ns >= bulkNs || isBulk(call, in: group) {
+                excuse(.transactionsAtomic, .bulk)
+            } else if let reason = loss(of: group.calls[0], in: group)
+                ?? tearing(at: call, in: group)
+            {
+                excuse(.transactionsAtomic, reason)
+            } else {
+                scene.fail(.transactionsAtomic, "\(call.text) shows a part of a transaction")
+            }
+        }
     }
 
     /// Why an acknowledged write may be gone; nil if it must not be.
-    private func loss(of call: Call, in group: KeyGroup) -> Excuse? {
+    func loss(of call: Call, in group: KeyGroup) -> Excuse? {
         if call.startNs <= scene.flushes.lastNs { return .flushed }
         if group.mode == .linearizable {
             return scene.health.majoritiesUntilNs < .max ? .logMajorityLost : nil
@@ -56,7 +104,9 @@ struct GroupChecker {
     /// One order, consistent with real time, explains all replies.
     private mutating func checkOrder(_ group: KeyGroup) {
         let (endNs, reason) = horizon(of: group)
-        func isJudged(_ call: Call) -> Bool { call.isAcknowledged && call.end?.ns ?? .max < endNs }
+        func isJudged(_ call: Call) -> Bool {
+            call.isAcknowledged && call.end?.ns ?? .max < endNs && !isBulk(call, in: group)
+        }
         let calls = group.calls.filter {
             isJudged($0) || $0.startNs < endNs && !RedisModel.onlyReads($0) && !$0.isNotDone
         }
@@ -127,13 +177,11 @@ struct GroupChecker {
             }
             cases.add(Rule.transactionsAtomic.rawValue)
             guard !isWhole else { continue }
-            let isOpen =
-                (call.token == nil || call.isUnknown) && group.mode != .linearizable
-                && call.end?.ns ?? .max >= scene.health.healthyUntilNs
             if let reason = loss(of: call.token == nil ? group.calls[0] : call, in: group) {
                 excuse(.transactionsAtomic, reason)
-            } else if isOpen {
-                excuse(.transactionsAtomic, .tornByFaults)
+            } else if call.token == nil || call.isUnknown, let reason = tearing(at: call, in: group)
+            {
+                excuse(.transactionsAtomic, reason)
             } else {
                 scene.fail(.transactionsAtomic, "\(call.text) shows a part of a transaction")
             }

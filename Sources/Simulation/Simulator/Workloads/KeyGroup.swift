@@ -2,10 +2,11 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Three keys that clients use together for a while, and all calls on them.
+/// A few keys that clients use together for a while, and all calls on them.
 final class KeyGroup {
     /// Not database 0, whose keys other clients scan and other checkers count.
     static let database = Database.allCases[1]
+    static let shortLifeMs = "80"
     /// Each call with an unknown outcome doubles the search for an order.
     private static let unknownMax = 8
     private static let callsMax = 80
@@ -24,7 +25,9 @@ final class KeyGroup {
         (self.feature, self.mode, self.createdNs) = (feature, mode, createdNs)
         // The keys of some groups share a slot.
         let name = number % 4 == 0 ? "{\(number)}" : "\(number)"
-        keys = (0..<3).map { "\(Self.prefix(of: mode))\(name):\($0)" }
+        let prefix = "\(Self.prefix(of: mode))\(name):"
+        keys =
+            feature == .jobs ? (0..<24).map { "\(prefix)\($0)/" } : (0..<3).map { "\(prefix)\($0)" }
     }
 
     static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }

@@ -2,7 +2,7 @@ internal import MartletEssentials
 
 /// A client that creates a list with a short TTL and then removes the TTL, now and then in a script
 /// that runs past it. Another listens for `expired` events.
-final class Leases {
+final class Leases: Routine {
     static let lifeMs: UInt64 = 700
 
     private let client: SessionClient
@@ -13,7 +13,9 @@ final class Leases {
 
     var isBusy: Bool { client.isBusy }
 
-    func listen(_ random: inout SeededRandom) {
+    func finish(_ random: inout SeededRandom) { listen(&random) }
+
+    private func listen(_ random: inout SeededRandom) {
         guard subscriber.connect(&random) else { return }
         subscriber.subscribe(to: "__keyevent@\(KeyGroup.database)__:expired") {
             [unowned self] key in

@@ -6,10 +6,16 @@ struct RedisModel: Hashable {
         var name: String
         var value = ""
         var expires = false
+        /// Whether it may expire at any moment.
+        var isShortLived = false
     }
 
     /// The elements of each key of a group. A string is one element.
     private var keys = [[Element]](repeating: [], count: 3)
+
+    /// The latest fencing token that was shown, and whose it is.
+    private var token: Int64 = 0
+    private var tokenHolder: String?
 
     private subscript(key: String) -> [Element] {
         get { keys[key.last?.wholeNumberValue ?? 0] }
@@ -18,7 +24,7 @@ struct RedisModel: Hashable {
 
     private static let reads = [
         "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
-        "ZCARD", "ZRANGE",
+        "ZCARD", "ZRANGE", "FENCE",
     ]
 
     static func onlyReads(_ call: Call) -> Bool {
@@ -27,6 +33,10 @@ struct RedisModel: Hashable {
 
     /// Runs a call. Returns whether it can have this reply; any will do for nil.
     mutating func run(_ call: Call, reply: Reply?) -> Bool {
+        let name = call.commands[0][0]
+        // A reply that shows a lock as free makes it so for good.
+        if keys[0].first?.isShortLived == true, (reply == .null) != (name == "SET") { keys[0] = [] }
+        if name == "FENCE" { return fence(reply) }
         var expected: [Reply] = []
         // The script that fails does so in its last command, after its write.
         let fails = call.commands.map(\.first) == ["SET", "LPOP"]
@@ -40,10 +50,19 @@ struct RedisModel: Hashable {
         return zip(replies, call.commands).map { Self.normalized($0, of: $1[0]) } == expected
     }
 
+    /// Each holder of a lock has one token, which is greater than all earlier ones.
+    private mutating func fence(_ reply: Reply?) -> Bool {
+        guard case .integer(let shown) = reply, let holder = keys[0].first?.name else {
+            return reply == .null && keys[0].isEmpty
+        }
+        defer { (token, tokenHolder) = (shown, holder) }
+        return holder == tokenHolder ? shown == token : shown > token
+    }
+
     /// Removes what the server may choose: IDs, and the order of sets.
     private static func normalized(_ reply: Reply, of command: String) -> Reply {
         switch command {
-        case "XADD": .ok
+        case "XADD", "DGET": .ok
         case "SMEMBERS", "HVALS": list(reply.strings.sorted())
         default: reply
         }
@@ -56,7 +75,9 @@ struct RedisModel: Hashable {
     private func first(of key: String) -> Reply { self[key].first.map { .bulk($0.name) } ?? .null }
 
     private mutating func run(_ words: [String]) -> Reply {
-        guard words[0] != "INFO" else { return .ok }
+        guard words[0] != "INFO", words[0] != "DGET" else { return .ok }
+        // Of two keys, the first is always empty.
+        if words[0] == "BLPOP", words.count == 4 { return run([words[0]] + words[2...]) }
         let (key, old) = (words[1], first(of: words[1]))
         switch words[0] {
         case "GET": return old
@@ -64,6 +85,7 @@ struct RedisModel: Hashable {
         case "SET" where words.last == (old == .null ? "XX" : "NX"): return .null
         case "SET", "GETSET":
             self[key] = [Element(name: words[2], expires: words.contains("EX"))]
+            self[key][0].isShortLived = words.contains(KeyGroup.shortLifeMs)
             return words[0] == "SET" ? .ok : old
         case "MSETNX" where old != .null || !self[words[3]].isEmpty: return .integer(0)
         case "MSET", "MSETNX":
@@ -96,7 +118,7 @@ struct RedisModel: Hashable {
         let (key, old) = (words[1], first(of: words[1]))
         switch words[0] {
         case "RPUSH":
-            self[key].append(Element(name: words[2]))
+            self[key] += words[2...].map { Element(name: $0) }
             return Self.count(self[key].count)
         case "LPOP", "BLPOP", "LMOVE", "BLMOVE":
             guard old != .null else { return .null }

@@ -49,6 +49,8 @@ final class SessionClient {
             let token = "\(group.keys[0]).\(group.calls.count)"
             let untilMs = cluster.now(connection?.node ?? 1).wallMs + 10_000
             send([["DCALL", "ONCE", token, "UNTIL", "\(untilMs)", "DO"] + call.commands[0]], end)
+        case .onPrimaries:
+            send([["DCALL", "PR", "QUORUM", "PW", "QUORUM", "DO"] + call.commands[0]], end)
         case .multi: send([["MULTI"]] + call.commands + [["EXEC"]], end)
         case .watch: compareAndSet(call.commands, end)
         case .script: send([["EVAL", script] + keys], end)

@@ -10,10 +10,16 @@ struct SessionPlan {
     var features: [Feature]
     var modes: [ConsistencyMode]
     var clients: Int
+    /// Whether no bound and no timeout is tight, so that the checkers can hold calls to time limits.
+    var isRoomy = false
+    /// Whether the ordered keys become linearizable and ordered again while the cluster is healthy.
+    var changesModes = false
+    /// Whether jobs read one replica.
+    var hasFastJobs = false
 
     init(_ random: inout SeededRandom) {
         features = Array(
-            Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 1...4, using: &random)))
+            Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
         modes = [.ordered] + [.available, .linearizable].filter { _ in random.oneIn(2) }
         clients = Int.random(in: 3...6, using: &random)
     }
@@ -30,7 +36,7 @@ final class SessionWorkloads {
     private let plan: SessionPlan
     private var random: SeededRandom
     private let clients: [SessionClient]
-    private let leases: Leases?
+    private let routines: [(feature: Feature, routine: any Routine)]
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -39,7 +45,11 @@ final class SessionWorkloads {
     init(_ scene: Scene, _ plan: SessionPlan, seed: UInt64) {
         (self.scene, self.plan, random) = (scene, plan, SeededRandom(seed: seed))
         clients = (0..<plan.clients).map { _ in SessionClient(scene) }
-        leases = plan.features.contains(.leases) ? Leases(scene) : nil
+        let all: [(feature: Feature, routine: any Routine)] = [
+            (.leases, Leases(scene)), (.waiters, Waiters(scene)),
+            (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
+        ]
+        routines = all.filter { plan.features.contains($0.feature) }
     }
 
     /// Creates a keyspace for each mode other than the nodes' own.
@@ -61,7 +71,10 @@ final class SessionWorkloads {
     func step(mayDisconnect: Bool) {
         var random = random
         defer { self.random = random }
-        leases?.step(nowNs: cluster.timeNs, &random) { addGroup(.leases, &$0) }
+        for (feature, routine) in routines {
+            routine.step(nowNs: cluster.timeNs, &random) { addGroup(feature, &$0) }
+        }
+        if plan.changesModes, !mayDisconnect, random.oneIn(40) { changeMode(&random) }
         for client in clients {
             if client.isBusy ? mayDisconnect && random.oneIn(150) : random.oneIn(12) {
                 client.disconnect()
@@ -69,11 +82,22 @@ final class SessionWorkloads {
             guard client.connect(&random), random.oneIn(2) else { continue }
             let place = Int.random(in: current.indices, using: &random)
             if current[place]?.isFull ?? true {
-                let feature = plan.features.filter { $0 != .leases }.randomElement(using: &random)
+                let feature = plan.features.filter { !$0.requests.isEmpty }.randomElement(
+                    using: &random)
                 current[place] = feature.map { addGroup($0, &random) }
             }
             if let group = current[place] { client.make(drawCall(in: group, &random), in: group) }
         }
+    }
+
+    private func changeMode(_ random: inout SeededRandom) {
+        guard let node = cluster.members.filter(\.isRunning).randomElement(using: &random) else {
+            return
+        }
+        let mode: ConsistencyMode = random.oneIn(2) ? .linearizable : .ordered
+        let prefix = Array(KeyGroup.prefix(of: .ordered).utf8)
+        cluster.governance.propose(
+            .setKeyspace(prefix: prefix, Quorums(), mode: .mode(mode)), at: node.index)
     }
 
     private func addGroup(_ feature: Feature, _ random: inout SeededRandom) -> KeyGroup {
@@ -85,14 +109,22 @@ final class SessionWorkloads {
 
     private func drawCall(in group: KeyGroup, _ random: inout SeededRandom) -> Call {
         serial += 1
-        let request = group.feature.requests.randomElement(using: &random) ?? ""
+        // Plain SETs race without locks only while nobody takes any.
+        let isPlain =
+            group.feature == .registers && group.keys[0].contains("{") && !random.oneIn(20)
+        let request =
+            group.feature.requests.prefix(isPlain ? 4 : .max).randomElement(using: &random) ?? ""
         var commands = Text.commands(in: request)
         let form = Call.Form(rawValue: commands[0][0])
         if form != nil { commands[0].removeFirst() }
-        let names = ["A", "B", "C", "X", "Y", "Z", "#", "%", "?"]
+        let names = ["A", "B", "C", "X", "Y", "Z", "#", "%", "?", "T"]
+        let lifeMs = group.mode == .linearizable ? KeyGroup.shortLifeMs : "900000000000"
         let values =
             group.keys.shuffled(using: &random) + group.keys
-            + ["v\(serial)", "\(serial * 1009)", "\(Int.random(in: 1...3, using: &random))"]
+            + [
+                "v\(serial)", "\(serial * 1009)", "\(Int.random(in: 1...3, using: &random))",
+                lifeMs,
+            ]
         return Call(
             form ?? .plain,
             commands.map {
@@ -104,8 +136,8 @@ final class SessionWorkloads {
     /// After the faults: every call ends, and every transaction is finished or aborted.
     func finish() {
         let isIdle = wait {
-            leases?.listen(&random)
-            return !clients.contains(where: \.isBusy) && leases?.isBusy != true
+            for (_, routine) in routines { routine.finish(&random) }
+            return !clients.contains(where: \.isBusy) && !routines.contains(where: \.routine.isBusy)
         }
         guard isIdle else {
             return scene.fail(.everybodyAnswered, "a session's call has not ended")
@@ -121,8 +153,8 @@ final class SessionWorkloads {
 
     /// Reads every key, once the replicas are equal.
     func readAll() {
-        for group in groups {
-            for key in group.keys.prefix(group.feature == .leases ? 1 : .max) {
+        for group in groups where group.feature != .jobs {
+            for key in group.keys.prefix(group.feature.requests.isEmpty ? 1 : .max) {
                 var call: Call?
                 let isServed = wait(stepMs: 5) {
                     if call?.isAcknowledged == true { return true }

@@ -11,7 +11,7 @@ import MartletRESP
 /// Carries out the commands of scenario files:
 ///
 ///     cluster [nodes=3] [n=3] [shards=1] [wal-sync=always|relaxed] [cache=BYTES] [actors=50]
-///             [drift=MS] [hint-bytes=BYTES] [hint-age=MS] [level=1]
+///             [drift=MS] [hint-bytes=BYTES] [hint-age=MS] [level=HIGHEST] [mode=ordered]
 ///             [linearizable=PREFIX] [show=messages,control,storage,hints]
 ///     NODE COMMAND… [r=2 w=2 pr=0 pw=0 dw=0 timeout=1000] [as NAME]
 ///                                 a client's command; NAME is then the context it was answered
@@ -61,7 +61,7 @@ struct ScenarioPlayer {
     /// Requests whose answer gives a name to a context.
     private var naming: [(number: UInt64, name: String)] = []
 
-    init() throws { cluster = try Cluster() }
+    init() throws { cluster = try Cluster(Cluster.Options(featureLevel: .highest)) }
 
     /// Carries out one block and returns what it prints.
     mutating func play(_ lines: [String]) throws -> [String] {
@@ -100,7 +100,7 @@ struct ScenarioPlayer {
     }
 
     private mutating func makeCluster(_ words: ArraySlice<String>) throws {
-        var options = Cluster.Options()
+        var options = Cluster.Options(featureLevel: .highest)
         var topics: Trace.Topics = .replies
         var linearizable: [UInt8]?
         for word in words {
@@ -116,9 +116,12 @@ struct ScenarioPlayer {
             case "hint-bytes": options.hintBytesMax = try number(parts, 1)
             case "hint-age": options.hintAgeMsMax = UInt64(try number(parts, 1))
             case "level": options.featureLevel = FeatureLevel(rawValue: UInt8(try number(parts, 1)))
+            case "mode":
+                guard let mode = ConsistencyMode(rawValue: parts[1]) else { throw misuse([word]) }
+                options.mode = mode
             case "linearizable":
                 linearizable = Array(parts[1].utf8)
-                (options.featureLevel, options.comparesTrees) = (.highest, true)
+                options.comparesTrees = true
             case "drift": options.driftMsMax = UInt64(try number(parts, 1))
             case "show":
                 let names = parts[1].split(separator: ",")

@@ -3,20 +3,18 @@ import Testing
 
 @testable import MartletSimulator
 
-@Suite struct JobDrillTests {
+@Suite struct JobSimulationTests {
     @Test(arguments: UInt64(1)...8)
     func `a job sees each acknowledged write once, under faults and moves`(seed: UInt64) throws {
-        let drill = try JobDrill(seed: seed)
-        drill.run()
-        #expect(drill.scene.findings == [])
-        #expect(drill.judgedCount > 0)
+        let result = try SimulationResult(querying: seed)
+        #expect(result.findings == [])
+        #expect(result.exercise.checks[Rule.jobsWhole.rawValue] > 0)
     }
 
     @Test func `the check notices a job that reads one replica`() throws {
         let isNoticed = try (UInt64(1)...40).contains { seed in
-            let drill = try JobDrill(seed: seed, isFast: true)
-            drill.run()
-            return drill.scene.findings.contains { $0.text.contains("has seen") }
+            try SimulationResult(running: seed, with: .emphasis([.jobs, .fastJobs])).findings
+                .contains { $0.text.contains("has seen") }
         }
         #expect(isNoticed)
     }
@@ -30,7 +28,7 @@ import Testing
             cluster.wait(ms: 100)
             let startNs = cluster.timeNs
             var end: (reply: Reply, ns: UInt64)?
-            JobDrill.start("AGGREGATE", at: 1, in: cluster) { end = ($0, cluster.timeNs) }
+            NodeJobs.start("AGGREGATE", at: 1, in: cluster) { end = ($0, cluster.timeNs) }
             while end == nil { cluster.wait(ms: 50) }
             #expect(end?.reply.field("keys") == .integer(4096))
             return Double((end?.ns ?? 0) - startNs) / 1e9

@@ -1,0 +1,41 @@
+/// The names that rules and faults have in JSON, where those of earlier releases must stay.
+enum JSONNames {
+    static func of(_ name: String) -> String { released[name] ?? name }
+
+    private static let released = [
+        "quorum errors justified": "refusals as asked",
+        "causal order": "later wins",
+        "connection order": "in their order",
+        "moved data cleaned up": "given up is gone",
+        "move stages in order": "stages wait",
+        "actor changes justified": "doubts have reasons",
+        "fallback reads justified": "nobody guesses",
+        "unique dots": "no dot twice",
+        "monotonic timestamps": "stamps grow",
+        "forwarded at most once": "begun once, in time",
+        "all requests answered": "everybody answered",
+        "one topology per epoch": "one topology an epoch",
+        "topology changes match replies": "changes as answered",
+        "effects in order": "in their turn",
+        "scans complete": "scans whole",
+        "Merkle trees match data": "trees are the data's",
+        "purged TTLs end": "old deadlines end",
+        "anti-entropy converges": "replicas heal unread",
+        "all members reachable": "everybody is seen",
+        "quiescence": "comes to rest",
+        "tombstones purged": "tombstones go",
+        "anti-entropy finishes": "replicas compare",
+        "available after faults": "everything works again",
+        "messages duplicated": "messages doubled",
+        "event loop stall": "loop stands still in a pass",
+        "process stall": "process stands still in a pass",
+        "pause beyond all timeouts": "pause past all patience",
+        "shard count changed": "other number of loops",
+        "disk restored": "disk put back",
+        "weight changed": "another weight",
+        "zone changed": "another zone",
+        "n changed": "another n",
+        "keyspace policy changed": "another keyspace policy",
+        "keyspace replication factor changed": "another n of a keyspace",
+    ]
+}

@@ -1,0 +1,58 @@
+internal import MartletPlacement
+internal import MartletRESP
+
+/// How soon calls must end in a cluster with room, while at most one node is down.
+extension GroupChecker {
+    /// Less than a lease, and less than a request's timeout.
+    private static let (crashNsMax, calmNsMax): (UInt64, UInt64) = (11_000_000_000, 3_500_000_000)
+    /// How soon a push must wake its waiters, and what a waiter that is gone may add.
+    private static let (wakeNsMax, goneNsMax): (UInt64, UInt64) = (900_000_000, 1_100_000_000)
+
+    /// Until then nothing at all had happened to the cluster.
+    private var calmUntilNs: UInt64 {
+        plan.movesPartitions || plan.workloads?.changesModes == true
+            ? 0 : scene.health.healthyUntilNs
+    }
+
+    mutating func checkProgress(_ group: KeyGroup) {
+        guard group.feature != .waiters else { return checkWaiters(group) }
+        for call in group.calls {
+            guard let end = call.end, end.ns < scene.health.isolatedUntilNs else { continue }
+            cases.add(Rule.locksInTime.rawValue)
+            let isCalm = end.ns < calmUntilNs
+            if end.ns - call.startNs > (isCalm ? Self.calmNsMax : Self.crashNsMax) {
+                scene.fail(.locksInTime, "\(call.text) has waited too long")
+            } else if isCalm, let code = end.reply.errorLine?.code,
+                !["ERR", "WRONGTYPE", "EXECABORT"].contains(code)
+            {
+                scene.fail(.locksInTime, "\(call.text) has failed without a fault")
+            }
+        }
+    }
+
+    /// A push wakes clients well before their poll would, and the oldest first.
+    private mutating func checkWaiters(_ group: KeyGroup) {
+        let pops = group.calls.filter { $0.commands[0][0] == "BLPOP" }
+        // One that has failed or is gone may have taken an element with it.
+        let lost = pops.count(where: \.isUnknown)
+        var pushed = 0
+        for push in group.calls where push.commands[0][0] == "RPUSH" && push.isAcknowledged {
+            pushed += push.commands[0].count - 2
+            let dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax + UInt64(lost) * Self.goneNsMax
+            // A log serves nobody while it elects a leader.
+            guard dueNs < (group.mode == .linearizable ? calmUntilNs : scene.health.isolatedUntilNs)
+            else {
+                return excuse(.waitersServed, .nodeStalled)
+            }
+            cases.add(Rule.waitersServed.rawValue)
+            if pops.count(where: { $0.isUnknown || $0.end?.ns ?? .max <= dueNs }) < pushed {
+                return scene.fail(.waitersServed, "a client still waits after \(push.text)")
+            }
+            guard dueNs < calmUntilNs, pops.count <= Waiters.orderedMax else { continue }
+            for (index, pop) in pops.prefix(pushed).enumerated()
+            where pop.end?.reply.strings.last != "e\(index)" {
+                return scene.fail(.waitersServed, "\(pop.text) was served out of turn")
+            }
+        }
+    }
+}

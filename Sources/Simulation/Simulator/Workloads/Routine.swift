@@ -1,0 +1,11 @@
+internal import MartletEssentials
+
+/// The clients of a `Feature` whose calls follow a sequence.
+protocol Routine: AnyObject {
+    var isBusy: Bool { get }
+
+    func step(
+        nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup)
+    /// Called after the faults have ended, until it is no longer busy.
+    func finish(_ random: inout SeededRandom)
+}

@@ -1,0 +1,73 @@
+import MartletCommands
+import MartletMembership
+import MartletRESP
+import MartletRecords
+import MartletSessions
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+/// A transaction that meets a limit is stored completely or not at all.
+@Suite struct TransactionLimitTests {
+    private func makeCluster(nodes: Int = 3, _ change: (inout ClusterOptions) -> Void = { _ in })
+        throws -> Cluster
+    {
+        var options = ClusterOptions(nodes: nodes, hasDetectors: true, featureLevel: .highest)
+        change(&options)
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 3000)
+        return cluster
+    }
+
+    /// Returns the reply to the last command.
+    private func ask(_ commands: [[String]], at node: Int = 1, _ cluster: Cluster) throws -> Reply {
+        var reply: Reply?
+        let connection = try #require(cluster.connect(to: node, loop: 0, isObserved: false))
+        cluster.send(commands, on: connection) { reply = $0 }
+        for _ in 0..<1000 where reply == nil { cluster.wait(ms: 10) }
+        return try #require(reply)
+    }
+
+    private func grow(_ keys: [String], to size: Int, _ cluster: Cluster) throws -> Reply {
+        let script = keys.map { "SETRANGE \($0) \(size) x" }.joined(separator: ";")
+        return try ask([["EVAL", script, "0"]], cluster)
+    }
+
+    @Test func `a commit without a decision record outlasts an overload`() throws {
+        let cluster = try makeCluster { $0.bounds.writeBytes = 300 }
+        let keys = (0..<18).map { "k\($0)" }
+        #expect(try !grow(keys, to: 1 << 20, cluster).isError)
+        for key in keys { #expect(try ask([["EXISTS", key]], cluster) == .integer(1)) }
+    }
+
+    @Test func `short commands cannot rewrite strings without bound`() throws {
+        let cluster = try makeCluster(nodes: 1)
+        let keys = (0..<6).map { "k\($0)" }
+        let error = try #require(try grow(keys, to: 16_000_000, cluster).errorLine)
+        #expect(error.outcome == .notDone && error.message.contains("rewrites at most"))
+        #expect(try ask([["EXISTS"] + keys], cluster) == .integer(0))
+    }
+
+    @Test(arguments: [
+        "SUNIONSTORE k k", "MULTI; SUNIONSTORE k k; EXEC", "WATCH k; MULTI; SADD k b; EXEC",
+    ])
+    func `a write that depends on a read does not run on fallback nodes`(text: String) throws {
+        let cluster = try makeCluster(nodes: 5)
+        let primaries = cluster.replicas(of: ObjectKey(Array("k".utf8)))
+        for node in primaries.suffix(2) { cluster.crash(node, losesPower: false) }
+        cluster.wait(ms: 100)
+        #expect(try ask([["SADD", "k", "a"]], at: primaries[0], cluster) == .integer(1))
+        let error = try ask(Text.commands(in: text), at: primaries[0], cluster).errorLine
+        #expect(error?.code == "NOQUORUM" && error?.outcome == .notDone)
+    }
+
+    @Test func `recovery finishes on a shard with room for two requests`() throws {
+        let cluster = try makeCluster { $0.inFlightMax = 2 }
+        cluster.crash(1, losesPower: false)
+        cluster.start(1)
+        #expect(cluster[1].process?.sessions.hosts[0].desk.hasTransactions == true)
+        cluster.wait(ms: 5000)
+        #expect(cluster[1].process?.sessions.hosts[0].desk.hasTransactions == false)
+    }
+}
