@@ -429,8 +429,8 @@ if let names = Context.environment["MARTLET_ONLY_TARGETS"] {
     }
     package.products.removeAll { !kept.contains($0.name) }
     package.targets.removeAll { !kept.contains($0.name) }
-    package.targets.append(
-        .testTarget(
-            name: "EntryPointTests", path: "tools/lib/testing/EntryPointTests",
-            linkerSettings: [.linkedLibrary("m")]))
+    // The entry point needs it, and only some targets link it.
+    for target in package.targets where target.isTest {
+        target.linkerSettings = [.linkedLibrary("m")]
+    }
 }

@@ -63,6 +63,8 @@ struct ClusterOptions {
 
     /// Whether nodes learn at once that a peer is full, or only by its refusals.
     var announcesSpace = false
+    /// Whether a node looks for its unfinished transactions after a crash.
+    var recoversTransactions = true
     /// The setting `notify-keyspace-events`.
     var keyEventClasses: KeyEventClasses = []
 

@@ -137,6 +137,9 @@ struct Trace {
         case .forwarded(_, let reply): return "forwarded \(Text.show(reply.dropLast(2)))"
         case .refused(_, let refusal): return "refused, \(refusal)"
         case .control(let bytes): return Self.text(control: bytes)
+        case .execute(_, let words):
+            return "execute " + words.prefix(2).map { Text.show($0) }.joined(separator: " ")
+        case .executed(_, let reply): return "executed \(Text.show(Array(reply.prefix(80))))"
         // Not of this target's concern.
         default: return "\(message)"
         }

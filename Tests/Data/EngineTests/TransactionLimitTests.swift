@@ -62,6 +62,16 @@ import Testing
         #expect(error?.code == "NOQUORUM" && error?.outcome == .notDone)
     }
 
+    @Test func `a client that leaves while its move waits leaves no transaction`() throws {
+        let cluster = try makeCluster()
+        let connection = try #require(cluster.connect(to: 1, loop: 0, isObserved: false))
+        cluster.send(Text.commands(in: "BLMOVE a b LEFT RIGHT 0"), on: connection) { _ in }
+        cluster.wait(ms: 100)
+        connection.close()
+        cluster.wait(ms: 100)
+        #expect(cluster[1].process?.sessions.hosts[0].desk.hasTransactions == false)
+    }
+
     @Test func `recovery finishes on a shard with room for two requests`() throws {
         let cluster = try makeCluster { $0.inFlightMax = 2 }
         cluster.crash(1, losesPower: false)

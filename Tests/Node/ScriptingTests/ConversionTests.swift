@@ -1,4 +1,5 @@
 import MartletRESP
+import MartletScriptInterface
 import MartletScripting
 import Testing
 

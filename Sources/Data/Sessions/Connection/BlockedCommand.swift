@@ -80,6 +80,8 @@ final class BlockedCommand {
         let joinsNow = wait.isForStreams && !hasWaited
         // The first attempt has resolved each `$`.
         if joinsNow { plan = progress.plan }
+        // A finished transaction would keep the session alive after its client has gone.
+        if progress.plan.isTransaction { progress.plan = plan }
         carryOut(client.finishAttempt(reply))
         if joinsNow, !isOver, let wants = plan.wait?.wants { join(wants) }
     }

@@ -1,5 +1,5 @@
-internal import MartletPlacement
 internal import MartletObjects
+internal import MartletPlacement
 internal import MartletRecords
 
 /// Where all is well and nobody writes, DBSIZE is the number of live keys in database 0.

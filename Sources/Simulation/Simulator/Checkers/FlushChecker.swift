@@ -1,8 +1,8 @@
-internal import MartletPlacement
 internal import MartletCausality
 internal import MartletEngine
 internal import MartletMembership
 internal import MartletObjects
+internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 

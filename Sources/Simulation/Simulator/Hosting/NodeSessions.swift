@@ -18,7 +18,9 @@ final class NodeSessions: ClientServices, ClientTotals, @unchecked Sendable {
     func start(on node: Int, of cluster: Cluster, wasUnclean: Bool) {
         keyEventClasses = cluster.options.keyEventClasses
         shardCount = cluster.shardCount(node)
-        let start = ClientDesk.ProcessStart(at: cluster.machineNow(node), wasUnclean: wasUnclean)
+        let start = ClientDesk.ProcessStart(
+            at: cluster.machineNow(node),
+            wasUnclean: wasUnclean && cluster.options.recoversTransactions)
         hosts = (0..<shardCount).map { SessionHost(cluster, node: node, shard: $0, start) }
         for host in hosts { host.open() }
     }

@@ -100,6 +100,8 @@ enum Mistake: Sendable {
         /// Only cluster-wide jobs and their writers; and jobs that read one replica.
         static let jobs = Needs(rawValue: 1 << 34)
         static let fastJobs = Needs(rawValue: 1 << 35)
+        /// Partitions that move in such a run.
+        static let moves = Needs(rawValue: 1 << 36)
         static let emphases: Needs = [.races, .logs, .jobs]
 
         /// Which of the quorums that a plan chooses from; nil for any.
@@ -117,13 +119,15 @@ enum Mistake: Sendable {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys,
             .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry,
-            .acknowledgesUnsynced:
+            .acknowledgesUnsynced, .countsRestoredReplica:
             [.registers]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents:
             [.transfers]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging, .restartsCounters: [.locks]
+        case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
+        case .skipsTransactionOnce: [.strings, .sets]
         default: nil
         }
     }
@@ -132,7 +136,8 @@ enum Mistake: Sendable {
         if case .emphasis(let needs) = self { return needs }
         guard let bug = ofShards else { return [] }
         return switch bug {
-        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+        case .locksOneArbiter: [.races, .moves]
+        case .sharesExclusiveLocks, .locksBesideOverwrites, .overwritesLockedKeys,
             .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
@@ -210,7 +215,9 @@ enum Mistake: Sendable {
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
         case .acknowledgesUnsynced: [.blackout]
-        case .countsRestoredReplica: [.diskPutBack]
+        case .countsRestoredReplica: [.diskPutBack, .cut]
+        case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
+            [.oneWayCut, .cut, .pause, .crash]
         case .expiresWithoutLogging: [.clockJump]
         case .storesRefusedWrites: [.nearlyFull]
         case .publishesOwnExpiry: [.stop, .isolation]

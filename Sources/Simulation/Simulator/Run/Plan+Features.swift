@@ -41,6 +41,7 @@ extension Plan {
         addWorkloads(&random)
         (sessions, pipelines, hasScans) = (0, nil, false)
         hasOnlySessions = true
+        workloads?.clients = 8
     }
 
     /// Draws a run that spends its time on races, on linearizable keys or on jobs.
@@ -49,7 +50,9 @@ extension Plan {
         options = ClusterOptions(seed: options.seed, hasDetectors: true, comparesTrees: true)
         keepToSessions(&random)
         options.drawRoomy(&random)
-        (hasSecondPart, movesPartitions) = (false, random.oneIn(2))
+        (hasSecondPart, movesPartitions) = (
+            false, mistake.needs.contains(.moves) || random.oneIn(2)
+        )
         wishes = Reshaping.Wish.allCases + [.join, .leave]
         stepMsMax = 2 * options.weather.messageMs + 4
         let pool =
@@ -89,7 +92,7 @@ extension Plan {
             .diskPutBack, .corruption, .loss, .duplication,
         ]
         faults = pool.filter { _ in random.oneIn(3) } + mistake.triggers + mistake.triggers
-        (healthySteps, steps, faultOneIn) = (0, 300, Int.random(in: 8...40, using: &random))
+        (healthySteps, steps, faultOneIn) = (0, 400, Int.random(in: 8...40, using: &random))
         options.consistency.timeoutMs = 1000
         options.weather.keepsOrder = !random.oneIn(3)
     }

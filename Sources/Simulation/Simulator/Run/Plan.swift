@@ -71,6 +71,7 @@ struct Plan {
             emphasize(mistake, &random)
         } else if mistake.needs.contains(.sessions) {
             keepToSessions(&random)
+            if let features = mistake.features { workloads?.features = features }
         } else {
             hasCollections = mistake.needs.contains(.collections)
             // Locks would hide many bugs that need concurrent writes.

@@ -42,6 +42,8 @@ final class Call {
 
     var isAcknowledged: Bool { !isNotDone && !isUnknown }
 
+    func isAcknowledged(beforeNs ns: UInt64) -> Bool { isAcknowledged && end?.ns ?? .max < ns }
+
     var text: String {
         let result = end.map { "\($0.reply.summary) at \($0.ns / 1000) µs" } ?? "no reply"
         return "\(form) \(Text.show(commands)) at \(startNs / 1000) µs → \(result)"

@@ -77,7 +77,7 @@ enum Feature: String, CaseIterable {
         case .transfers:
             [
                 "script GET A; GET B; SET A $0-3; SET B $1+3", "multi DECRBY A %; INCRBY B %",
-                "MGET A B C", "multi GET A; GET B; GET C", "GET A",
+                "MGET A B C", "multi GET A; GET B; GET C", "GET A", "GET A",
             ]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.

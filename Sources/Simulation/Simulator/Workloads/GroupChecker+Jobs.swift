@@ -29,9 +29,9 @@ extension GroupChecker {
         _ seen: String?, by job: Call, after writes: [Call], in group: KeyGroup
     ) {
         guard let last = writes.last else { return }
-        let isSettled = writes.allSatisfy {
-            $0.isAcknowledged && $0.end?.ns ?? .max < ($0 === last ? job : last).startNs
-        }
+        let isSettled =
+            last.isAcknowledged(beforeNs: job.startNs)
+            && writes.dropLast().allSatisfy { $0.isAcknowledged(beforeNs: last.startNs) }
         if let reason = isSettled ? loss(of: last, in: group) : .presenceUnknown {
             return excuse(.jobsWhole, reason)
         }

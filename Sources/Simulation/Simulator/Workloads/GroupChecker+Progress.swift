@@ -38,17 +38,20 @@ extension GroupChecker {
         var pushed = 0
         for push in group.calls where push.commands[0][0] == "RPUSH" && push.isAcknowledged {
             pushed += push.commands[0].count - 2
-            let dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax + UInt64(lost) * Self.goneNsMax
+            var dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax
+            let isCalm = dueNs < calmUntilNs
+            if !isCalm { dueNs += UInt64(lost) * Self.goneNsMax }
             // A log serves nobody while it elects a leader.
             guard dueNs < (group.mode == .linearizable ? calmUntilNs : scene.health.isolatedUntilNs)
             else {
                 return excuse(.waitersServed, .nodeStalled)
             }
             cases.add(Rule.waitersServed.rawValue)
-            if pops.count(where: { $0.isUnknown || $0.end?.ns ?? .max <= dueNs }) < pushed {
+            let served = pops.count { !$0.isUnknown && $0.end?.ns ?? .max <= dueNs }
+            if served < pushed - lost {
                 return scene.fail(.waitersServed, "a client still waits after \(push.text)")
             }
-            guard dueNs < calmUntilNs, pops.count <= Waiters.orderedMax else { continue }
+            guard isCalm, lost == 0, pops.count <= Waiters.orderedMax else { continue }
             for (index, pop) in pops.prefix(pushed).enumerated()
             where pop.end?.reply.strings.last != "e\(index)" {
                 return scene.fail(.waitersServed, "\(pop.text) was served out of turn")

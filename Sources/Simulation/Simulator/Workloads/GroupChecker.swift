@@ -37,6 +37,9 @@ struct GroupChecker {
         let own: (ns: UInt64, excuse: Excuse) =
             switch group.mode {
             case .available: (0, .availableMode)
+            // No transaction loses its driver when a member that has left exits.
+            case .ordered where group.feature == .registers && plan.crashSteps == 0:
+                (scene.health.isolatedUntilNs, .orderedUnderFaults)
             case .ordered: (scene.health.healthyUntilNs, .orderedUnderFaults)
             case .linearizable: (scene.health.majoritiesUntilNs, .logMajorityLost)
             }
@@ -105,17 +108,20 @@ struct GroupChecker {
     private mutating func checkOrder(_ group: KeyGroup) {
         let (endNs, reason) = horizon(of: group)
         func isJudged(_ call: Call) -> Bool {
-            call.isAcknowledged && call.end?.ns ?? .max < endNs && !isBulk(call, in: group)
+            call.isAcknowledged(beforeNs: endNs) && !isBulk(call, in: group)
         }
         let calls = group.calls.filter {
             isJudged($0) || $0.startNs < endNs && !RedisModel.onlyReads($0) && !$0.isNotDone
         }
-        let operations = calls.map { call in
+        var operations = calls.map { call in
             let end = isJudged(call) ? call.end : nil
             return Linearizability<RedisModel>.Operation(startNs: call.startNs, endNs: end?.ns) {
                 var model = $0
                 return model.run(call, reply: end?.reply) ? model : nil
             }
+        }
+        for call in calls where call.end == nil && call.commands[0][0] == "BLPOP" {
+            operations.append(.init(startNs: call.startNs, endNs: nil) { $0.reinserting() })
         }
         let count = calls.count(where: isJudged)
         excuse(

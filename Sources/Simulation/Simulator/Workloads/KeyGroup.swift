@@ -15,6 +15,8 @@ final class KeyGroup {
     let mode: ConsistencyMode
     let keys: [String]
     let createdNs: UInt64
+    /// What its clients draw from.
+    var requests: [String] = []
     var calls: [Call] = []
     /// What each key holds after all faults have ended and the replicas are equal.
     var contents: [[String]] = []

@@ -20,7 +20,7 @@ final class Queries: Routine {
         writers = (0..<2).map { _ in SessionClient(scene) }
     }
 
-    var isBusy: Bool { group != nil && !hasFinalResult || writers.contains(where: \.isBusy) }
+    var isBusy: Bool { writers.contains(where: \.isBusy) }
 
     func step(
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
@@ -35,8 +35,10 @@ final class Queries: Routine {
         if random.oneIn(10) { start(isFinal: false, &random) }
     }
 
-    func finish(_ random: inout SeededRandom) {
+    /// Until corrupt records are repaired, a job may lack a majority for their slots.
+    func isServed(_ random: inout SeededRandom) -> Bool {
         if !hasFinalResult { start(isFinal: true, &random) }
+        return hasFinalResult || group == nil
     }
 
     private func start(isFinal: Bool, _ random: inout SeededRandom) {

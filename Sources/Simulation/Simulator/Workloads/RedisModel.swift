@@ -17,6 +17,9 @@ struct RedisModel: Hashable {
     private var token: Int64 = 0
     private var tokenHolder: String?
 
+    /// What blocking pops without a reply have taken. Their sessions may reinsert it.
+    private var borrowed: [Element] = []
+
     private subscript(key: String) -> [Element] {
         get { keys[key.last?.wholeNumberValue ?? 0] }
         set { keys[key.last?.wholeNumberValue ?? 0] = newValue }
@@ -36,6 +39,7 @@ struct RedisModel: Hashable {
         let name = call.commands[0][0]
         // A reply that shows a lock as free makes it so for good.
         if keys[0].first?.isShortLived == true, (reply == .null) != (name == "SET") { keys[0] = [] }
+        if name == "BLPOP", reply == nil { borrowed += keys[0].prefix(1) }
         if name == "FENCE" { return fence(reply) }
         var expected: [Reply] = []
         // The script that fails does so in its last command, after its write.
@@ -48,6 +52,13 @@ struct RedisModel: Hashable {
         var replies = [reply]
         if call.commands.count > 1, case .array(let parts) = reply { replies = parts }
         return zip(replies, call.commands).map { Self.normalized($0, of: $1[0]) } == expected
+    }
+
+    func reinserting() -> RedisModel? {
+        var model = self
+        guard let element = model.borrowed.popLast() else { return nil }
+        model.keys[0].insert(element, at: 0)
+        return model
     }
 
     /// Each holder of a lock has one token, which is greater than all earlier ones.

@@ -8,4 +8,11 @@ protocol Routine: AnyObject {
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup)
     /// Called after the faults have ended, until it is no longer busy.
     func finish(_ random: inout SeededRandom)
+    /// Called once the replicas are equal, until it returns true.
+    func isServed(_ random: inout SeededRandom) -> Bool
+}
+
+extension Routine {
+    func finish(_ random: inout SeededRandom) {}
+    func isServed(_ random: inout SeededRandom) -> Bool { true }
 }

@@ -35,11 +35,12 @@ final class SessionClient {
         send([["SUBSCRIBE", channel]]) { _ in }
     }
 
-    func make(_ call: Call, in group: KeyGroup) {
+    func make(_ call: Call, in group: KeyGroup, then next: @escaping () -> Void = {}) {
         group.calls.append(call)
         let end = { [unowned self] (reply: Reply) in
             call.end = (cluster.timeNs, reply)
             call.lackedSpace = lacksSpace(sinceNs: call.startNs)
+            next()
         }
         // Only the first key is declared.
         let (script, keys) = (Text.show(call.commands), ["1", call.commands[0][1]])

@@ -79,14 +79,23 @@ final class SessionWorkloads {
             if client.isBusy ? mayDisconnect && random.oneIn(150) : random.oneIn(12) {
                 client.disconnect()
             }
-            guard client.connect(&random), random.oneIn(2) else { continue }
+            guard client.connect(&random), random.oneIn(plan.clients > 6 ? 2 : 3) else { continue }
             let place = Int.random(in: current.indices, using: &random)
             if current[place]?.isFull ?? true {
                 let feature = plan.features.filter { !$0.requests.isEmpty }.randomElement(
                     using: &random)
                 current[place] = feature.map { addGroup($0, &random) }
             }
-            if let group = current[place] { client.make(drawCall(in: group, &random), in: group) }
+            if let group = current[place] { call(group, by: client, &random) }
+        }
+    }
+
+    /// Some calls follow the last reply at once, while other replicas are still catching up.
+    private func call(_ group: KeyGroup, by client: SessionClient, _ random: inout SeededRandom) {
+        let seed = random.next()
+        client.make(drawCall(in: group, &random), in: group) { [unowned self, unowned client] in
+            var random = SeededRandom(seed: seed)
+            if random.oneIn(2), !group.isFull { call(group, by: client, &random) }
         }
     }
 
@@ -103,17 +112,19 @@ final class SessionWorkloads {
     private func addGroup(_ feature: Feature, _ random: inout SeededRandom) -> KeyGroup {
         let number = 1000 * groups.count + Int.random(in: 0..<1000, using: &random)
         let mode = plan.modes[Int.random(in: plan.modes.indices, using: &random)]
-        groups.append(KeyGroup(feature, mode, number: number, createdNs: cluster.timeNs))
-        return groups[groups.count - 1]
+        let group = KeyGroup(feature, mode, number: number, createdNs: cluster.timeNs)
+        // Most races need two particular requests, so each group repeats a few far more than the rest.
+        let favorites = feature.requests.shuffled(using: &random).prefix(3)
+        group.requests =
+            feature.requests
+            + repeatElement(favorites, count: Int.random(in: 0...12, using: &random)).joined()
+        groups.append(group)
+        return group
     }
 
     private func drawCall(in group: KeyGroup, _ random: inout SeededRandom) -> Call {
         serial += 1
-        // Plain SETs race without locks only while nobody takes any.
-        let isPlain =
-            group.feature == .registers && group.keys[0].contains("{") && !random.oneIn(20)
-        let request =
-            group.feature.requests.prefix(isPlain ? 4 : .max).randomElement(using: &random) ?? ""
+        let request = group.requests.randomElement(using: &random) ?? ""
         var commands = Text.commands(in: request)
         let form = Call.Form(rawValue: commands[0][0])
         if form != nil { commands[0].removeFirst() }
@@ -153,6 +164,9 @@ final class SessionWorkloads {
 
     /// Reads every key, once the replicas are equal.
     func readAll() {
+        for (feature, routine) in routines where !wait(until: { routine.isServed(&random) }) {
+            scene.fail(.everythingWorksAgain, "\(feature.rawValue) are not served")
+        }
         for group in groups where group.feature != .jobs {
             for key in group.keys.prefix(group.feature.requests.isEmpty ? 1 : .max) {
                 var call: Call?

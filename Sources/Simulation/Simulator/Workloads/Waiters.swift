@@ -13,6 +13,8 @@ final class Waiters: Routine {
     private var group: KeyGroup?
     private var (wanted, blocked, pushed) = (0, 0, 0)
     private var dueNs: UInt64 = 0
+    /// Whether the oldest client is about to disconnect, perhaps just as its turn comes.
+    private var isQuitting = false
 
     init(_ scene: Scene) {
         (consumers, producer) = ((0..<12).map { _ in SessionClient(scene) }, SessionClient(scene))
@@ -23,11 +25,10 @@ final class Waiters: Routine {
 
     var isBusy: Bool { producer.isBusy || consumers.contains(where: \.isBusy) }
 
-    func finish(_ random: inout SeededRandom) {}
-
     func step(
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
     ) {
+        if exchange(&isQuitting, with: false) { consumers[0].disconnect() }
         guard nowNs >= dueNs else { return }
         guard let group, pushed < wanted else {
             guard !isBusy else { return }
@@ -47,7 +48,7 @@ final class Waiters: Routine {
             let end = Int.random(in: pushed + 1...wanted, using: &random)
             let words = ["RPUSH", group.keys[0]] + (pushed..<end).map { "e\($0)" }
             producer.make(Call(.plain, [words], startNs: nowNs), in: group)
-            pushed = end
+            (isQuitting, pushed) = (pushed == 0 && random.oneIn(3), end)
         }
     }
 }

@@ -56,12 +56,17 @@ struct ScenarioPlayer {
         let description: String
     }
 
+    /// Scenarios have no transactions, and the search for them would fill the traces of restarts.
+    private static var defaults: ClusterOptions {
+        ClusterOptions(featureLevel: .highest, recoversTransactions: false)
+    }
+
     private(set) var cluster: Cluster
     private var contexts: [String: [UInt8]] = [:]
     /// Requests whose answer gives a name to a context.
     private var naming: [(number: UInt64, name: String)] = []
 
-    init() throws { cluster = try Cluster(Cluster.Options(featureLevel: .highest)) }
+    init() throws { cluster = try Cluster(Self.defaults) }
 
     /// Carries out one block and returns what it prints.
     mutating func play(_ lines: [String]) throws -> [String] {
@@ -100,7 +105,7 @@ struct ScenarioPlayer {
     }
 
     private mutating func makeCluster(_ words: ArraySlice<String>) throws {
-        var options = Cluster.Options(featureLevel: .highest)
+        var options = Self.defaults
         var topics: Trace.Topics = .replies
         var linearizable: [UInt8]?
         for word in words {
