@@ -260,8 +260,7 @@ let package = Package(
         library("Logging", ["Essentials", "Platform"]),
         library(
             "Settings",
-            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]
-        ).with(plainInTests),
+            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]),
         library(
             "Admin",
             [

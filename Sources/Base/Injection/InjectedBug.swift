@@ -310,6 +310,9 @@ public enum InjectedBug: CaseIterable, Sendable {
     case publishesOwnExpiry
     /// A purge does not wait for a transaction that may extend an expired key's TTL.
     case purgesHeldKeys
+    /// A known limit rather than an injected one: this withdraws the excuse for a transaction that
+    /// is torn after a crash of all nodes.
+    case tearsAfterRestart
 
     // MARK: Raft
 

@@ -70,6 +70,34 @@ import Testing
         cluster.agreement.isSuspended = true
     }
 
+    @Test func `a snapshot from the moment of the first join brings no purged value back`() throws {
+        let cluster = try makeCluster(nodes: 1)
+        run({ "SET \($0) v" }, at: 1, cluster)
+        let lone = cluster[1].disk.facts.topology
+        cluster.addNode()
+        cluster.governance.join(2, at: 1)
+        cluster.settle()
+        // The log has the join, and the stored topology does not yet.
+        var backup = backUp(1, cluster)
+        backup.facts.topology = lone
+        try wait(cluster) {
+            cluster[2].disk.keys.count == Self.keys.count
+                && cluster[1].disk.facts.topology?.isMoving == false
+        }
+        cluster.agreement.isSuspended = true
+        run({ "DEL \($0)" }, at: 1, cluster)
+        try wait(cluster) { cluster.nodes.allSatisfy(\.disk.keys.isEmpty) }
+        for node in 1...2 { cluster.stop(node) }
+        cluster.putBack(1, to: backup)
+        cluster[1].disk.facts.isRestored = false
+        for node in 1...2 {
+            cluster.start(node)
+            cluster.wait(ms: 6000)
+        }
+        run({ "GET \($0)" }, at: 1, cluster)
+        #expect(cluster[2].disk.keys.allSatisfy { cluster.held($0, by: 2)?.hasValue != true })
+    }
+
     /// Three nodes that have purged the keys, and a backup of node 3 that has their values.
     private func purged() throws -> (Cluster, Disk) {
         let cluster = try makeCluster(nodes: 3)

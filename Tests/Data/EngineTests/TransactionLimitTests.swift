@@ -72,6 +72,20 @@ import Testing
         #expect(cluster[1].process?.sessions.hosts[0].desk.hasTransactions == false)
     }
 
+    @Test func `linearizable reads count against the bound on requests`() throws {
+        let cluster = try makeCluster { ($0.inFlightMax, $0.comparesTrees) = (4, true) }
+        let key = ObjectKey(Array("k".utf8))
+        cluster.governance.propose(
+            .setKeyspace(prefix: key.bytes, Quorums(), mode: .mode(.linearizable)), at: 1)
+        cluster.wait(ms: 10_000)
+        let nodes = cluster.replicas(of: key)
+        #expect(try ask([["SET", "k", "v"]], at: nodes[0], cluster) == .ok)
+        for node in nodes.dropFirst() { cluster.pause(node) }
+        for _ in 0..<20 { cluster.submit("GET k", at: nodes[0]) }
+        cluster.settle()
+        #expect(cluster[nodes[0]].process?.shards[0].plane.inFlightCount == 4)
+    }
+
     @Test func `recovery finishes on a shard with room for two requests`() throws {
         let cluster = try makeCluster { $0.inFlightMax = 2 }
         cluster.crash(1, losesPower: false)

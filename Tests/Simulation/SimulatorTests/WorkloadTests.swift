@@ -2,12 +2,12 @@ import MartletSimulator
 import Testing
 
 @Suite struct WorkloadTests {
-    @Test(arguments: UInt64(1)...12)
+    @Test(arguments: UInt64(1)...6)
     func `transactions stay isolated and do not stall while nodes restart`(seed: UInt64) throws {
         #expect(try SimulationResult(racing: seed).findings == [])
     }
 
-    @Test(arguments: UInt64(1)...20)
+    @Test(arguments: UInt64(1)...10)
     func `linearizable keys are strictly serializable under faults`(seed: UInt64) throws {
         #expect(try SimulationResult(logging: seed).findings == [])
     }

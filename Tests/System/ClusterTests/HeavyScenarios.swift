@@ -22,6 +22,12 @@ extension ClusterScenarios.HeavyScenarios {
         #expect((node.process?.peakResidentBytes ?? .max) < 1 << 30)
     }
 
+    @Test func `a lowered limit applies to the next command of a pipeline`() throws {
+        let node = try Server.alone()
+        let commands = [["CONFIG", "SET", "value-max", "1mb"], ["SETRANGE", "k", "2000000", "x"]]
+        #expect(try node.connect().pipeline(commands).map(\.isError) == [false, true])
+    }
+
     @Test func `blind writes of the largest values are refused before they fill a node`() throws {
         let node = try Server.alone()
         let value = [UInt8](repeating: 120, count: 16 << 20)

@@ -5,7 +5,7 @@ internal import MartletEssentials
 
 extension Pool {
     /// A node that owes an answer for this long gets no new leases. Longer than `Link.silenceNs`,
-    /// because transactions at different nodes are not isolated from each other.
+    /// because in `available` mode transactions at different nodes are not isolated.
     static let stallNs: UInt64 = 2_000_000_000
 
     func place(of lease: Lease.ID) -> Int? { links.firstIndex { $0.lease == lease } }
@@ -74,9 +74,9 @@ extension Pool {
         }
     }
 
-    /// The first available replica of the command's key, whatever the balancing strategy: a node
-    /// isolates a transaction only from commands that it coordinates itself, so all clients have to
-    /// choose the same one. Nil while that cannot be told yet.
+    /// The first available replica of the command's key, whatever the balancing strategy: in
+    /// `available` mode a node isolates a transaction only from commands that it coordinates, so
+    /// all clients have to choose the same one. Nil while that cannot be told yet.
     private func home(of command: Command, avoiding avoided: Endpoint?, nowNs: UInt64) -> Endpoint?
     {
         guard hasSlotsReply || !settings.followsRing else { return nil }

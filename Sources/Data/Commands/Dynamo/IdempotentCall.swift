@@ -194,8 +194,8 @@ struct IdempotentCall: MultiKeyCommand {
 }
 
 extension Glob {
-    /// Whether this pattern of an ACL rule gives access to the key. The records of `DCALL ONCE` hold
-    /// replies about any key, so a pattern must name them or match all keys.
+    /// Whether this pattern of an ACL rule gives access to the key. The records of `DCALL ONCE`
+    /// hold replies about any key, so a pattern must name them or match all keys.
     public func grants(_ key: [UInt8]) -> Bool {
         let prefix = "martlet:once:".utf8
         return matchesAll

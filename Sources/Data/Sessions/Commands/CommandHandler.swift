@@ -38,6 +38,17 @@ extension CommandResponder {
         RequestNumber(loop: desk.index, session: session.index, sequence: deferReply()).rawValue
     }
 
+    /// Answers OK once every loop has taken what was posted to it. Later commands wait for that.
+    public func answerAfterAllLoops() {
+        let number = reserveReply()
+        desk.node.gather(origin: desk.index) { _ in
+            true
+        } done: { desk, _ in
+            desk.sessions.complete(number, .ok)
+        }
+        session.holdBack()
+    }
+
     /// Answers with what the whole node has to say.
     public func report(_ wanted: NodeReport) {
         let sequence = deferReply()

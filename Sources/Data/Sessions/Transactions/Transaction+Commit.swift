@@ -43,7 +43,10 @@ extension Transaction {
             size += record.count
         }
         guard commit.records.count == dirty.count, size <= TransactionStep.recordsSizeMax else {
-            guard id.isLinearizable else { return write(written) }
+            guard id.isLinearizable else {
+                fallbackReason = "its writes are too large for a commit record"
+                return write(written)
+            }
             let text = "writes at most \(TransactionStep.recordsSizeMax) bytes"
             return release(.reply(.error("ERR a transaction on linearizable keys " + text)))
         }
@@ -72,6 +75,7 @@ extension Transaction {
             // part of the transaction. That is better than refusing every transaction of this node.
             if error.code == "NOQUORUM", !id.isLinearizable {
                 commit.retries = 0
+                fallbackReason = "its commit record has no majority"
                 return write(written)
             }
             return commit.retries <= Self.retriesMax ? propose() : fail(reply)

@@ -106,8 +106,8 @@ struct Transaction: MultiKeyCommand {
     var commit = Commit()
     /// What is left to do once it has finished.
     var aftermath: Aftermath?
-    /// Why the body has run key by key; nil if it has not.
-    private(set) var fallbackReason: String?
+    /// Why it has run key by key, or committed without a decision record; nil if it has not.
+    var fallbackReason: String?
 
     init(_ body: any TransactionBody, _ options: Options) {
         self.body = body

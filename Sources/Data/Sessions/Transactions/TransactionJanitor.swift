@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletPlacement
 internal import MartletRESP
 
 /// Finishes the transactions that their drivers have left, and removes the records of finished
@@ -147,10 +148,10 @@ struct TransactionJanitor: Sendable {
 
 /// Replies with the replies to its requests, or with the first error.
 ///
-/// A shard that has no room for all of them refuses the same ones each time, so those are sent again
-/// for as long as some succeed.
+/// A shard that has no room for all of them refuses the same ones each time, so those are sent
+/// again for as long as some succeed.
 private struct Requests: MultiKeyCommand {
-    private var pending: [KeyRequest]
+    private(set) var pending: [KeyRequest]
     /// In no particular order.
     private var results: [Reply] = []
 
@@ -174,10 +175,19 @@ private struct Requests: MultiKeyCommand {
 private struct TransactionRecovery: MultiKeyCommand {
     let id: TransactionID
     var commits: Requests?
+    /// Whether the reads of `gatherBases` are in flight, and whether they have been made.
+    var isGathering = false
+    var hasGathered = false
 
     var handlesErrors: Bool { true }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
+        if exchange(&isGathering, with: false) {
+            return replies.first(where: \.isError).map { .finished($0) } ?? advance([])
+        }
+        if let commits, !replies.isEmpty, replies.allSatisfy({ $0 == TransactionStep.lost }) {
+            return hasGathered ? .finished(.ok) : gatherBases(of: commits.pending)
+        }
         if let step = commits?.advance(replies) { return step }
         guard let decision = replies.first else {
             return .requests([TransactionDecision.propose(nil, for: id)])
@@ -188,5 +198,18 @@ private struct TransactionRecovery: MultiKeyCommand {
         commits = Requests(
             writes.map { $0.key.request(TransactionStep(id, .commit(record: $0.record))) })
         return advance([])
+    }
+
+    /// These records are patches whose coordinators lack what they build on. If that is still so
+    /// after a read of all replicas, it was flushed, purged or lost, and no retry can store them.
+    private mutating func gatherBases(of commits: [KeyRequest]) -> MultiKeyPlan.Step {
+        (isGathering, hasGathered) = (true, true)
+        var all = ConsistencyOverride()
+        (all.quorums.r, all.quorums.pr) = (.all, .all)
+        return .requests(
+            commits.map {
+                KeyRequest(
+                    key: $0.key, operation: .version, consistency: all, database: $0.database)
+            })
     }
 }

@@ -54,7 +54,7 @@ struct ConfigurationCommands: NodeCommandHandler {
         let names = assignments.map(\.name).joined(separator: " ")
         node.log.info(
             "settings changed", ["client": .text(info.address), "names": .text(names)])
-        guard events != nil else { return answer(.ok) }
+        guard events != nil else { return answerAfterAllLoops() }
         desk.announcer.announce(answering: reserveReply())
         session.holdBack()
     }

@@ -245,9 +245,11 @@ final class FaultMaker {
     }
 
     private func losePowerEverywhere() {
+        // The others then serve without the driver of some transactions.
+        let latecomer = plan.workloads != nil && random.oneIn(2) ? drawNode() : nil
         for index in 1...cluster.nodes.count {
             cluster.crash(index, losesPower: true)
-            plan(.start(index), upToMs: 300)
+            plan(.start(index), upToMs: index == latecomer ? Self.stallMsMax : 300)
         }
     }
 

@@ -102,6 +102,8 @@ enum Mistake: Sendable {
         static let fastJobs = Needs(rawValue: 1 << 35)
         /// Partitions that move in such a run.
         static let moves = Needs(rawValue: 1 << 36)
+        /// Nothing but a `LogScriptDrill`.
+        static let logScript = Needs(rawValue: 1 << 37)
         static let emphases: Needs = [.races, .logs, .jobs]
 
         /// Which of the quorums that a plan chooses from; nil for any.
@@ -122,10 +124,11 @@ enum Mistake: Sendable {
             .acknowledgesUnsynced, .countsRestoredReplica:
             [.registers]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
-            .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents:
+            .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
+            .tearsAfterRestart:
             [.transfers]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
-        case .expiresWithoutLogging, .restartsCounters: [.locks]
+        case .expiresWithoutLogging: [.locks]
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
         case .skipsTransactionOnce: [.strings, .sets]
         default: nil
@@ -144,9 +147,11 @@ enum Mistake: Sendable {
             .waitsAtFormerHome:
             .races
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
-            .trustsOwnStore, .acknowledgesUnsynced, .movesWithoutLog, .countsRestoredReplica,
-            .expiresWithoutLogging, .forgetsIntents, .restartsCounters:
+            .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
+            .forgetsIntents:
             .logs
+        case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
+        case .tearsAfterRestart: [.focus, .sessions, .durability, .longRun]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
             .storesRefusedWrites, .publishesOwnExpiry:
             [.focus, .sessions]
@@ -214,7 +219,7 @@ enum Mistake: Sendable {
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
-        case .acknowledgesUnsynced: [.blackout]
+        case .acknowledgesUnsynced, .tearsAfterRestart: [.blackout]
         case .countsRestoredReplica: [.diskPutBack, .cut]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
             [.oneWayCut, .cut, .pause, .crash]

@@ -63,6 +63,9 @@ extension Plan {
         workloads?.features = features
         workloads?.hasFastJobs = needs.contains(.fastJobs)
         if needs.contains(.races) { drawRaces(&random) } else { drawFailures(mistake, &random) }
+        if needs.contains(.logScript) {
+            (hasLogScript, healthySteps, steps, workloads) = (true, 0, 0, nil)
+        }
         options.consistency = options.consistency.among(options.n)
         keyspaces = KeyspacePlan(seed: options.seed, replicas: min(options.n, options.nodes))
     }

@@ -64,6 +64,7 @@ extension PlantedBug {
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
         case .hidesScriptWrites, .storesRefusedWrites: [.refusalsHold]
         case .publishesOwnExpiry, .purgesHeldKeys: [.renewedKeysStay]
+        case .tearsAfterRestart: [.transactionsAtomic]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

@@ -290,6 +290,7 @@ public struct PlantedBug: Sendable {
         case .storesRefusedWrites: ("a write is stored although its quorum is full", 300)
         case .publishesOwnExpiry: ("a stale replica publishes an expiry", 1000)
         case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)
+        case .tearsAfterRestart: ("a crash of all nodes shows a part of a transaction", 1000)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

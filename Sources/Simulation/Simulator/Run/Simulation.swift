@@ -393,10 +393,18 @@ final class Simulation {
         cluster.wait(ms: 500)
         // A shard that had no room for a key's load leaves it to a later sweep.
         for _ in 0..<Self.sweepsMax where cluster.sweepExpired() { cluster.wait(ms: 50) }
+        // A fetch whose request was lost pins its entry until it times out.
+        for _ in 0..<Self.restMsMax / 100 where hasLeftovers { cluster.wait(ms: 100) }
         if comesToRest() { scanner.countKeys() }
     }
 
     private static let sweepsMax = 20
+
+    private var hasLeftovers: Bool {
+        cluster.members.flatMap { $0.process?.shards ?? [] }.contains {
+            !$0.plane.leftovers.isEmpty
+        }
+    }
 
     private func reunites() -> Bool {
         var waitedMs = 0

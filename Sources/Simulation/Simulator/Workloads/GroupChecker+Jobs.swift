@@ -1,7 +1,8 @@
 internal import MartletRESP
 internal import MartletRecords
 
-/// A job sees each key once, with its last acknowledged write, or it fails and says what is missing.
+/// A job sees each key once, with its last acknowledged write, or it fails and says what is
+/// missing.
 extension GroupChecker {
     mutating func checkJobs(_ group: KeyGroup) {
         for job in group.calls where job.commands[0][0] == Queries.command {

@@ -65,8 +65,10 @@ struct GroupChecker {
         guard group.mode != .linearizable, endNs >= scene.health.isolatedUntilNs,
             scene.health.isolatedUntilNs < .max
         else { return nil }
-        return endNs >= scene.health.allDownNs && scene.health.allDownNs < .max
-            ? .tornByRestart : .tornByFaults
+        guard endNs >= scene.health.allDownNs, scene.health.allDownNs < .max else {
+            return .tornByFaults
+        }
+        return injected(.tearsAfterRestart) ? nil : .tornByRestart
     }
 
     /// Whoever reads all accounts at once finds their sum unchanged.

@@ -1,7 +1,7 @@
 internal import MartletEssentials
 
-/// Clients create lists with a short TTL and remove the TTL a little later, now and then in a script
-/// that runs past it. Another listens for `expired` events.
+/// Clients create lists with a short TTL and remove the TTL a little later, now and then in a
+/// script that runs past it. Another listens for `expired` events.
 final class Leases: Routine {
     static let lifeMs: UInt64 = 500
     /// Between two new lists, before a renewal, and between two sweeps for expired keys.

@@ -10,7 +10,8 @@ struct SessionPlan {
     var features: [Feature]
     var modes: [ConsistencyMode]
     var clients: Int
-    /// Whether no bound and no timeout is tight, so that the checkers can hold calls to time limits.
+    /// Whether no bound and no timeout is tight, so that the checkers can hold calls to time
+    /// limits.
     var isRoomy = false
     /// Whether the ordered keys become linearizable and ordered again while the cluster is healthy.
     var changesModes = false
@@ -20,7 +21,7 @@ struct SessionPlan {
     init(_ random: inout SeededRandom) {
         features = Array(
             Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
-        modes = [.ordered] + [.available, .linearizable].filter { _ in random.oneIn(2) }
+        modes = [.ordered] + [.available, .linearizable].filter { _ in !random.oneIn(4) }
         clients = Int.random(in: 3...6, using: &random)
     }
 }
@@ -81,7 +82,8 @@ final class SessionWorkloads {
             }
             guard client.connect(&random), random.oneIn(plan.clients > 6 ? 2 : 3) else { continue }
             let place = Int.random(in: current.indices, using: &random)
-            if current[place]?.isFull ?? true {
+            // The second changes often, so that each fault meets all workloads.
+            if current[place].map({ $0.isFull || place > 0 && $0.calls.count >= 12 }) ?? true {
                 let feature = plan.features.filter { !$0.requests.isEmpty }.randomElement(
                     using: &random)
                 current[place] = feature.map { addGroup($0, &random) }
@@ -113,7 +115,8 @@ final class SessionWorkloads {
         let number = 1000 * groups.count + Int.random(in: 0..<1000, using: &random)
         let mode = plan.modes[Int.random(in: plan.modes.indices, using: &random)]
         let group = KeyGroup(feature, mode, number: number, createdNs: cluster.timeNs)
-        // Most races need two particular requests, so each group repeats a few far more than the rest.
+        // Most races need two particular requests, so each group repeats a few far more than the
+        // rest.
         let favorites = feature.requests.shuffled(using: &random).prefix(3)
         group.requests =
             feature.requests

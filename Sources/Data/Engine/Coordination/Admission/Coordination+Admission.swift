@@ -21,6 +21,12 @@ extension Coordination {
     @inline(__always)
     var isFull: Bool { commandCount >= limits.count || writes.bytes >= limits.bytes }
 
+    /// The reply to a linearizable read is held until a quorum has confirmed the leader.
+    @inline(never)
+    static func mayAnswerAtOnce(_ request: Request, _ context: inout ShardContext) -> Bool {
+        request.operation.kind == .read && !context.routing.access(to: request.key).isLogged
+    }
+
     /// Whether a command may be queued. The count alone bounds small values, so that large ones
     /// cannot crowd them out.
     @inline(__always)

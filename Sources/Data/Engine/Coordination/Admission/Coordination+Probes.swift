@@ -38,7 +38,9 @@ extension Coordination {
             return .done
         }
         // A probe would take the dots that an open branch has reserved.
-        guard case .failed = state, branches[request.key] == nil else { return .wait(.retry) }
+        guard case .failed = state, branches[request.key] == nil, !isFull else {
+            return .wait(.retry)
+        }
         var probe = command
         probe.request.origin = .probe(subject: subject)
         guard let replicas else {

@@ -52,7 +52,9 @@ extension Coordination {
     mutating func submit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if request.operation.kind != .read, isFull { return rejectAsFull(request, &context) }
+        if isFull, !Self.mayAnswerAtOnce(request, &context) {
+            return rejectAsFull(request, &context)
+        }
         defer { closeFallbackCopy(&store) }
         lastSequence += 1
         Self.markLocking(&request, &context)

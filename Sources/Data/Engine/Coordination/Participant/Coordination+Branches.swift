@@ -154,6 +154,13 @@ extension Coordination {
         // A recovery may come after the key was deleted and purged.
         let before = delta.fingerprint
         store.dropPurged(of: &delta, handle: handle, context)
+        // Or after a flush. Fallback nodes would store the flushed values in their hints.
+        if context.routing.flushStamp > .zero, delta.head.hasEvent(upTo: context.routing.flushStamp)
+        {
+            delta.head.dropEntries(upTo: context.routing.flushStamp)
+            let rest = delta.head.encoded()
+            return (Delta(head: delta.head, headRecord: rest), rest)
+        }
         return (delta, delta.fingerprint == before ? given : delta.head.encoded())
     }
 

@@ -20,6 +20,9 @@ struct Verification: MaintenanceJob {
     /// Members redial an absent node once a second.
     private static let listeningNs: UInt64 = 2_000_000_000
 
+    /// By then a node that has started alone has replayed its Raft log.
+    private static let replayNs: UInt64 = 5_000_000_000
+
     var outbox = Outbox<MaintenanceNotice>()
     /// Looked up, or iterated in sorted order.
     var checks: [PartitionID: WatermarkCheck] = [:]
@@ -34,6 +37,11 @@ struct Verification: MaintenanceJob {
     var isTopologyConfirmed = false
     /// Unverified partitions that have ceased to lag, and may be compared again.
     var released: [PartitionID] = []
+
+    /// The partitions of a node that has started alone. If its log then brings other members, the
+    /// directory may be from the moment of their join, so each is checked when it gains a replica.
+    private var unshared: [PartitionID] = []
+    private var replayEndNs: UInt64 = 0
 
     /// Whether this node may lack writes of the partition, or hold purged ones. It then takes no
     /// part in a purge, not even as the only replica that its stored topology knows.
@@ -54,6 +62,8 @@ struct Verification: MaintenanceJob {
                 && context.routing.holders(of: $0).contains(context.routing.node)
         }
         beginChecks(trees.inUse + purged, empty: empty, store.trees, &context)
+        guard context.routing.isAlone else { return }
+        (unshared, replayEndNs) = (used.sorted(), context.now.monotonicNs + Self.replayNs)
     }
 
     /// The disk marks these partitions as unverified.
@@ -114,6 +124,9 @@ struct Verification: MaintenanceJob {
         if exchange(&context.routing.unverified.hasRecoveredLogs, with: false) {
             verify(context.routing.unverified.partitions, &context)
         }
+        if !unshared.isEmpty, context.routing.isAlone, context.now.monotonicNs >= replayEndNs {
+            unshared = []
+        }
         if !isSettled { tickChecks(store.trees, &context) }
         verifyReleased(&context)
     }
@@ -122,6 +135,7 @@ struct Verification: MaintenanceJob {
         checks = split.copyToParts(checks)
         blockingCount *= split.partCount
         released = split.parts(of: released)
+        unshared = split.parts(of: unshared)
         context.confirmation.maybeBehindPurge = Set(
             split.parts(of: Array(context.confirmation.maybeBehindPurge)))
     }
@@ -145,6 +159,11 @@ struct Verification: MaintenanceJob {
                 context.routing.unverified.forgetComparisons(of: partition)
                 outbox.post(.antiEntropy(.invalidate(partition)), &context)
             }
+        }
+        let shared = unshared.filter { !context.routing.others(of: $0).isEmpty }
+        if !shared.isEmpty {
+            unshared.removeAll(where: Set(shared).contains)
+            beginChecks(shared, store.trees, &context)
         }
         reviewAll(store.trees, &context)
     }
