@@ -21,7 +21,8 @@ enum Output {
         return rows.map { row in
             var line = ""
             for (index, cell) in row.enumerated() {
-                let gap = String(repeating: " ", count: widths[index] - cell.count)
+                let isPadded = index < row.count - 1 || right.contains(index)
+                let gap = isPadded ? String(repeating: " ", count: widths[index] - cell.count) : ""
                 line += right.contains(index) ? gap + cell : cell + gap
                 line += "  "
             }

@@ -57,6 +57,22 @@ import Testing
         #expect(one.expiredCount == 1)
     }
 
+    @Test func `a renewal that only a log has averts the event`() throws {
+        let one = try OneKeyCluster(isLinearizable: true)
+        one.call("SET k v EX 2")
+        one.cluster.wait(ms: 1000)
+        one.cluster.network.withoutLogMessages = [one.second]
+        let renewal = one.cluster.submit("PERSIST k", at: one.home)
+        one.cluster.listeners[renewal] = { _ in one.cluster.network.withoutLogMessages = [1, 2, 3] }
+        one.cluster.wait(ms: 20)
+        #expect(one.cluster.clients[renewal].reply == .integer(1))
+        one.cluster.crash(one.home, losesPower: false)
+        one.sweep(seconds: 2)
+        one.cluster.network.withoutLogMessages = []
+        one.sweep(seconds: 3)
+        #expect(one.call("GET k") == .bulk("v") && one.expiredCount == 0)
+    }
+
     @Test func `a hash whose last field was persisted is not published`() throws {
         let one = try OneKeyCluster()
         one.call("HSET k f v")

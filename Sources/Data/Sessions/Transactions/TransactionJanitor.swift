@@ -41,6 +41,8 @@ struct TransactionJanitor: Sendable {
     private var forgetDueNs: UInt64 = 0
     /// .max while the sweep is in flight, and nil after it.
     private var sweepDueNs: UInt64?
+    private var sweepFailures: UInt64 = 0
+    private var random: SeededRandom
     /// Whether transactions of earlier runs may be stored only in part.
     private(set) var isSweeping: Bool
 
@@ -49,6 +51,7 @@ struct TransactionJanitor: Sendable {
     /// - Parameter usesLogs: whether such a transaction may have been linearizable.
     init(node: NodeNumber, run: UInt64, loop: Int, sweeps: Bool, usesLogs: Bool = false) {
         self.usesLogs = usesLogs
+        random = SeededRandom(seed: run ^ UInt64(node.rawValue))
         lastID = TransactionID(driver: node, run: run << 8 | UInt64(loop & 0xFF), serial: 0)
         (isSweeping, sweepDueNs) = (sweeps, sweeps ? 0 : nil)
     }
@@ -109,7 +112,10 @@ struct TransactionJanitor: Sendable {
         }
         switch job {
         case .sweep:
-            sweepDueNs = reply.isError ? nowNs + Self.forgetPauseNs : nil
+            // Nodes that have restarted together must not keep overloading each other in step.
+            sweepFailures += 1
+            let spread = random.next() % min(sweepFailures, 16)
+            sweepDueNs = reply.isError ? nowNs + (1 + spread) * Self.forgetPauseNs : nil
             guard case .array(let lists) = reply else { return nil }
             for case .array(let fields) in lists {
                 for id in TransactionDecision.committed(in: fields)

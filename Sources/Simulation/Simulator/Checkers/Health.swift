@@ -46,4 +46,11 @@ extension Cluster {
             $0.process?.shards.contains { $0.plane.counters.lockTimeouts > 0 } == true
         }
     }
+
+    /// Whether some loop has yet to finish, recover or forget a transaction.
+    var hasTransactions: Bool {
+        members.contains {
+            $0.process?.sessions.hosts.contains(where: \.desk.hasTransactions) == true
+        }
+    }
 }

@@ -120,9 +120,11 @@ enum Mistake: Sendable {
         switch ofShards {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys,
-            .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry,
-            .acknowledgesUnsynced, .countsRestoredReplica:
+            .readsWithoutConfirming, .acknowledgesUnsynced:
             [.registers]
+        // A late write to a register can pass for one with an unknown outcome.
+        case .appliesUncommitted, .servesBeforeEmptyEntry, .countsRestoredReplica:
+            [.queues, .streams, .bank]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
             .tearsAfterRestart:
@@ -220,9 +222,9 @@ enum Mistake: Sendable {
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
         case .acknowledgesUnsynced, .tearsAfterRestart: [.blackout]
-        case .countsRestoredReplica: [.diskPutBack, .cut]
+        case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
-            [.oneWayCut, .cut, .pause, .crash]
+            [.oneWayCut, .cut, .isolation, .crash]
         case .expiresWithoutLogging: [.clockJump]
         case .storesRefusedWrites: [.nearlyFull]
         case .publishesOwnExpiry: [.stop, .isolation]

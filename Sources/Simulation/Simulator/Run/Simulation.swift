@@ -422,7 +422,7 @@ final class Simulation {
     private func comesToRest() -> Bool {
         var waitedMs = 0
         while cluster.clients.openCount + (pipelines?.openCount ?? 0) > 0 || !areAllAlive
-            || cluster.mayChange
+            || cluster.mayChange || cluster.hasTransactions
         {
             guard waitedMs < Self.restMsMax else {
                 let count = cluster.clients.openCount

@@ -38,6 +38,9 @@ extension GroupChecker {
         }
         cases.add(Rule.jobsWhole.rawValue)
         guard seen != last.commands[0].dropFirst(2).first else { return }
+        guard plan.options.consistency.r > 1 || group.mode == .linearizable else {
+            return excuse(.jobsWhole, .weakQuorum)
+        }
         let key = ObjectKey(Array(last.commands[0][1].utf8), in: KeyGroup.database)
         guard !scene.hasLostAcknowledgedCopy(of: key) else { return excuse(.jobsWhole, .copyLost) }
         scene.fail(

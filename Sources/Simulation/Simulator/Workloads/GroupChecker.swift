@@ -1,4 +1,5 @@
 internal import MartletHistories
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
@@ -214,6 +215,12 @@ struct GroupChecker {
         if group.contents != [["a", "b", "c"]] {
             scene.fail(.renewedKeysStay, "\(renewal.text) has left \(group.contents)")
         } else if isEarly, group.hasExpiredEvent {
+            // With a fallback in its quorum, a majority of the primaries may lack the renewal.
+            if group.mode != .linearizable,
+                scene.fallbacks.contains(group.objectKeys[0], from: renewal.startNs, to: end.ns)
+            {
+                return excuse(.renewedKeysStay, .weakQuorum)
+            }
             scene.fail(.renewedKeysStay, "'expired' was published after \(renewal.text)")
         }
     }

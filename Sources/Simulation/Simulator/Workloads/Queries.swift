@@ -47,6 +47,8 @@ final class Queries: Routine {
             cluster.isServing(node.index), let process = node.process
         else { return }
         running = (node.index, process)
+        // A server's sweep finds the corrupt records that no client reads.
+        if isFinal { for member in cluster.members { cluster.sweep(member.index) } }
         let text =
             "AGGREGATE MATCH \(group.keys[0].dropLast(2))* OF VALUE GROUP /"
             + (isFast ? " FAST" : "")

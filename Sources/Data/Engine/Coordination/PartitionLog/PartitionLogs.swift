@@ -1,6 +1,8 @@
+internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -51,9 +53,26 @@ struct PartitionLogs: Sendable {
         lockCount > 0 && all[index(of: key)].state?.locks[key] != nil
     }
 
-    /// Whether it is locked, or this leader has a write of it that is not applied yet.
+    /// Whether it is locked, or has a write that is not applied yet.
     func isInUse(_ key: ObjectKey) -> Bool {
         isLocked(key) || !all.isEmpty && all[index(of: key)].state?.pending[key] != nil
+            || hasUnappliedWrite(of: key, beforeMs: .max)
+    }
+
+    /// Whether this replica's log has a write from before that time which its store may lack.
+    @inline(never)
+    func hasUnappliedWrite(of key: ObjectKey, beforeMs: UInt64) -> Bool {
+        guard !all.isEmpty, case let replica = all[index(of: key)].replica else { return false }
+        return replica.entries(after: min(max(replica.base, replica.applied), replica.last))
+            .contains { entry in
+                guard case .write(let written, let record) = entry, ObjectKey(written) == key else {
+                    return false
+                }
+                let head =
+                    ObjectPatch.isPatch(record)
+                    ? try? ObjectPatch(decoding: record).head : try? Object(decoding: record)
+                return head?.latestStamp.wallMs ?? .max < beforeMs
+            }
     }
 
     private func index(of key: ObjectKey) -> Int {

@@ -132,6 +132,13 @@ extension Coordination {
         case .cellQuery(let link, let id, let query):
             ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
         case .check(let link, let id, let fingerprint):
+            // Such a check names the time of an expiry, which a write in the log may have averted.
+            if BackgroundRequestKind(of: id) == .expiry,
+                logs.hasUnappliedWrite(
+                    of: store.withEntry(handle) { $0.key }, beforeMs: fingerprint)
+            {
+                return context.refuse(id, .overloaded, link)
+            }
             ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
         }

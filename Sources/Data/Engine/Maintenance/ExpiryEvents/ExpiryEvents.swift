@@ -182,8 +182,14 @@ struct ExpiryEvents: MaintenanceJob {
         _ check: Check, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         guard check.missing <= 0 else { return postpone(check, &context) }
+        // This node may have stored a write from before the expiry since it found that.
+        let own = store.peek(check.key).map { store.copy(of: $0) }
+        let atMs = check.copy.expiry.atMs
+        let isAverted =
+            own.map { $0.latestStamp.wallMs < atMs && $0.isLive(nowMs: atMs + 1) } ?? false
         end(
-            check, isConfirmed: check.copy.latestStamp > context.routing.flushStamp, &store,
+            check, isConfirmed: !isAverted && check.copy.latestStamp > context.routing.flushStamp,
+            &store,
             &context)
     }
 
