@@ -8,13 +8,11 @@ internal import MartletRecords
 extension Cluster {
     /// A node asks another one to keep a hint, or what its hints tell.
     func noteFallback(_ message: PeerMessage, to target: Int) {
-        let bytes: [UInt8]
+        let key: ObjectKey
         switch message {
-        case .hint(_, _, let key, _, _): bytes = key.bytes
-        case .check(_, let key, _, _): bytes = key.bytes
+        case .hint(_, _, let sent, _, _), .check(_, let sent, _, _): key = ObjectKey(sent)
         default: return
         }
-        let key = ObjectKey(bytes)
         guard !replicas(of: key).contains(target) else { return }
         observer?(.usedFallback(key, hasCoordinated: false))
     }

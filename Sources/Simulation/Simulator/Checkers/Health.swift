@@ -1,6 +1,7 @@
 internal import MartletEngine
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSessions
 
 /// Until when a run has met the conditions of each consistency mode.
 struct Health {

@@ -63,7 +63,7 @@ final class SecondPart {
         _ = wait { !self.cluster.areAdminsWaiting && self.areAgreed }
         // Who hears of a new member may have to set the common clock first, from its next tick on.
         cluster.wait(ms: 200)
-        _ = wait { self.cluster.governance.areClocksSound }
+        _ = wait { self.cluster.governance.areClocksSound && !self.cluster.hasTransactions }
         writeAndRead()
         // What an admin has asked for in the midst of it may be made only now.
         _ = wait { self.areAgreed }

@@ -1,3 +1,5 @@
+internal import MartletEngine
+internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 

@@ -157,10 +157,10 @@ final class SessionWorkloads {
             return scene.fail(.everybodyAnswered, "a session's call has not ended")
         }
         let isRecovered = wait {
-            cluster.members.compactMap(\.process).allSatisfy { process in
-                process.sessions.hosts.allSatisfy { !$0.desk.hasTransactions }
-                    && process.shards.allSatisfy { $0.plane.logStatistics.locks == 0 }
-            }
+            !cluster.hasTransactions
+                && cluster.members.compactMap(\.process).allSatisfy { process in
+                    process.shards.allSatisfy { $0.plane.logStatistics.locks == 0 }
+                }
         }
         if !isRecovered { scene.fail(.comesToRest, "a transaction is not recovered") }
     }
