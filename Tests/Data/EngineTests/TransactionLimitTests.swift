@@ -1,5 +1,6 @@
 import MartletCommands
 import MartletMembership
+import MartletPlacement
 import MartletRESP
 import MartletRecords
 import MartletSessions
