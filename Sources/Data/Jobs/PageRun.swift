@@ -65,11 +65,13 @@ final class PageRun {
         let own = row.firstIndex(of: host.number) ?? 0
         let others = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)
         let nodes = others.filter { !service.isSlow($0) } + others.filter(service.isSlow)
-        // Followers apply a log's writes after they are acknowledged.
+        // Followers apply a log's writes after they are acknowledged. A first primary that has just
+        // returned does not lead yet, so every replica that is not slow is asked too.
         if host.topology.linearizable.isUsed,
             let leader = row.first(where: { $0 == host.number || others.contains($0) })
         {
             quorums.insert(ScanQuorum(needed: 1, of: [leader]), at: 0)
+            quorums.append(ScanQuorum(needed: 1 + others.count { !service.isSlow($0) }, of: row))
         }
         replicas = ScanReplicas(quorums, asking: nodes, answered: [host.number])
     }

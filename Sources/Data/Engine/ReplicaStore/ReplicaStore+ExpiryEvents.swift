@@ -60,7 +60,11 @@ extension ReplicaStore {
     /// Whether this replica's copy expires at exactly that time, or did before it was replaced.
     @inline(never)
     mutating func confirmsExpiry(of handle: CacheHandle, atMs: UInt64) -> Bool {
-        withObject(handle) { $0.isExpired(nowMs: atMs) && !$0.isExpired(nowMs: atMs &- 1) }
+        // A write from before that time may have arrived after this replica noticed the expiry.
+        if withObject(handle, { $0.latestStamp.wallMs < atMs && $0.isLive(nowMs: atMs) }) {
+            return false
+        }
+        return withObject(handle) { $0.isExpired(nowMs: atMs) && !$0.isExpired(nowMs: atMs &- 1) }
             || expiries.contains(KeyExpiry(key: cache[handle].key, atMs: atMs))
     }
 

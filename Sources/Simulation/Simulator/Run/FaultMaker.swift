@@ -328,8 +328,9 @@ final class FaultMaker {
     /// Something else takes the machine's processors.
     private func keepBusy(_ node: Int) -> Bool {
         guard cluster[node].passMsMin == 0 else { return false }
-        cluster[node].passMsMin = Int.random(in: 5...60, using: &random)
-        plan(.relax(node), upToMs: random.oneIn(2) ? Self.lagMsMax : 1000)
+        cluster[node].passMsMin = max(
+            plan.options.waitMsMax, Int.random(in: 5...60, using: &random))
+        plan(.relax(node), upToMs: random.oneIn(4) ? 1000 : Self.lagMsMax)
         return true
     }
 

@@ -62,6 +62,7 @@ struct Verification: MaintenanceJob {
                 && context.routing.holders(of: $0).contains(context.routing.node)
         }
         beginChecks(trees.inUse + purged, empty: empty, store.trees, &context)
+        if injected(.trustsOldPlacement) { return }
         guard context.routing.isAlone else { return }
         (unshared, replayEndNs) = (used.sorted(), context.now.monotonicNs + Self.replayNs)
     }
