@@ -220,6 +220,7 @@ let package = Package(
             "Commands",
             [
                 "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
+                "Records",
             ]),
         library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),

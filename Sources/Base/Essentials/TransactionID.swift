@@ -20,7 +20,22 @@ public struct TransactionID: Hashable, Comparable, Sendable {
         set { serial = newValue ? serial | Self.linearizableBit : serial & ~Self.linearizableBit }
     }
 
-    /// The keys in the system database that hold such decisions begin with this.
+    private static let intentsBit: UInt64 = 1 << 61
+    private static let slotShift: UInt64 = 47
+
+    /// From feature level 4 on: the hash slot that holds its decision.
+    public var decisionSlot: UInt16? {
+        get { usesIntents ? UInt16(serial >> Self.slotShift & 0x3FFF) : nil }
+        set {
+            serial &= ~(Self.intentsBit | 0x3FFF << Self.slotShift)
+            if let newValue { serial |= Self.intentsBit | UInt64(newValue) << Self.slotShift }
+        }
+    }
+
+    /// Whether replicas store its prepared writes. Otherwise its commit record holds them all.
+    public var usesIntents: Bool { serial & Self.intentsBit != 0 }
+
+    /// The keys in the system database that hold linearizable decisions begin with this.
     public static let linearizableDecisions = Array("logged-".utf8)
 
     public static func < (left: Self, right: Self) -> Bool {

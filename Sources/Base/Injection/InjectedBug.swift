@@ -203,6 +203,16 @@ public enum InjectedBug: CaseIterable, Sendable {
     case transactionsAlwaysWait
     /// The locks of a transaction whose driver has failed are dropped without recovering it.
     case dropsLocksOfLostDrivers
+    /// An intent whose lock has gone is dropped without asking for the decision.
+    case dropsIntents
+    /// The decision is removed before a quorum has applied the writes.
+    case forgetsDecisionEarly
+    /// Keys are committed without a decision although they have other replicas.
+    case commitsWithoutDecision
+    /// A read without locks accepts a value that was written after the read began.
+    case readsYoungValues
+    /// A transaction of a group uses a key after a later one has.
+    case reordersGroups
     /// Two transactions hold a key if its arbiter has failed or returned between their requests.
     case ignoresOtherArbiters
     /// A transaction's steps go to another primary than the one that has its branch.
@@ -310,8 +320,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case publishesOwnExpiry
     /// A purge does not wait for a transaction that may extend an expired key's TTL.
     case purgesHeldKeys
-    /// A known limit rather than an injected one: this withdraws the excuse for a transaction that
-    /// is torn after a crash of all nodes.
+    /// A node does not load its intents when it starts.
     case tearsAfterRestart
 
     // MARK: Raft

@@ -30,6 +30,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let popReceipts = fourth
     /// Each user has its own `DCALL ONCE` tokens.
     public static let userTokens = fourth
+    /// Durable intents, lease renewal, and the other messages of large and grouped transactions.
+    public static let intents = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -76,7 +78,8 @@ extension TopologyChange {
     /// The lowest cluster level at which this change may be proposed.
     public var requiredLevel: FeatureLevel {
         switch self {
-        case .setKeyspace(_, _, _, .some): .orderedMode
+        case .setKeyspace(_, _, _, _, .some): .intents
+        case .setKeyspace(_, _, _, .some, _): .orderedMode
         case .setDatabase: .linearizableMode
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:

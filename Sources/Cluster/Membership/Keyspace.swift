@@ -21,6 +21,14 @@ public struct Keyspace: Hashable, Sendable {
         public var mode: ConsistencyMode? { if case .mode(let mode) = self { mode } else { nil } }
     }
 
+    /// What a transaction on its ordered keys does when it cannot be atomic.
+    public enum Atomicity: String, Sendable {
+        /// It continues, and is counted.
+        case available
+        /// It is refused.
+        case strict
+    }
+
     /// A prefix names what keys are used for, and is typed by people. The length fits one byte.
     public static let prefixSizeMax = 255
 
@@ -32,10 +40,13 @@ public struct Keyspace: Hashable, Sendable {
     public internal(set) var n: Int?
     /// Nil where the setting of the coordinator decides.
     public internal(set) var mode: ConsistencyMode?
+    public internal(set) var atomicity: Atomicity
 
     public init(
-        prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil
+        prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil,
+        atomicity: Atomicity = .available
     ) {
+        self.atomicity = atomicity
         self.mode = mode
         self.prefix = prefix
         self.n = n

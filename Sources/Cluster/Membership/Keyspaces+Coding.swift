@@ -11,6 +11,7 @@ internal import MartletPlacement
 //                 6 n                           the number (1); in a change, 0 for the cluster's
 //                 7 mode                        1 ordered, 2 available, 3 linearizable;
 //                                               in a change, 0 for none
+//                 8 atomicity                   1 strict; in a change, 0 for available
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -23,7 +24,8 @@ extension Keyspaces {
             bytes.appendSized(keyspace.prefix)
             Policy(
                 quorums: keyspace.quorums, n: keyspace.n.map { .number($0) },
-                mode: keyspace.mode.map { .mode($0) }
+                mode: keyspace.mode.map { .mode($0) },
+                atomicity: keyspace.atomicity == .strict ? .strict : nil
             ).encode(
                 into: &bytes)
         }
@@ -42,7 +44,7 @@ extension Keyspaces {
             all.append(
                 Keyspace(
                     prefix: prefix, quorums: policy.quorums, n: policy.n?.number,
-                    mode: policy.mode?.mode))
+                    mode: policy.mode?.mode, atomicity: policy.atomicity ?? .available))
         }
         self.init(ascending: all)
     }
@@ -53,11 +55,13 @@ struct Policy {
     var quorums = Quorums()
     var n: Keyspace.Replicas?
     var mode: Keyspace.Mode?
+    var atomicity: Keyspace.Atomicity?
 }
 
 extension Policy {
     private static let nTag: UInt8 = 6
     private static let modeTag: UInt8 = 7
+    private static let atomicityTag: UInt8 = 8
     /// By their codes.
     private static let modes: [Keyspace.Mode] = [
         .default, .mode(.ordered), .mode(.available), .mode(.linearizable),
@@ -65,7 +69,8 @@ extension Policy {
 
     func encode(into bytes: inout [UInt8]) {
         let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }
-        bytes.appendVarint(UInt64(fields.count + (n == nil ? 0 : 1) + (mode == nil ? 0 : 1)))
+        let others = [n != nil, mode != nil, atomicity != nil].count { $0 }
+        bytes.appendVarint(UInt64(fields.count + others))
         for name in fields {
             guard let quorum = quorums[name] else { continue }
             bytes.append(name.rawValue)
@@ -73,15 +78,22 @@ extension Policy {
         }
         if let n { bytes += [Self.nTag, UInt8(clamping: n.number ?? 0)] }
         if let code = mode.flatMap(Self.modes.firstIndex) { bytes += [Self.modeTag, UInt8(code)] }
+        if let atomicity { bytes += [Self.atomicityTag, atomicity == .strict ? 1 : 0] }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         var previous: UInt8 = 0
-        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 2)) {
+        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 3)) {
             let tag = try reader.readByte()
             guard tag > previous else { throw .invalid("policy") }
             previous = tag
+            if tag == Self.atomicityTag {
+                let code = try reader.readByte()
+                guard code <= 1 else { throw .invalid("atomicity") }
+                atomicity = code == 1 ? .strict : .available
+                continue
+            }
             if tag == Self.modeTag {
                 let code = Int(try reader.readByte())
                 guard code < Self.modes.count else { throw .invalid("mode") }

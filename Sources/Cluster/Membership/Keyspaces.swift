@@ -46,6 +46,11 @@ public struct Keyspaces: Hashable, Sendable {
         isEmpty ? nil : finder.index(of: key).flatMap { all[$0].mode }
     }
 
+    /// Whether the key's keyspace has `atomicity=strict`.
+    public func isStrict(_ key: [UInt8]) -> Bool {
+        !isEmpty && finder.index(of: key).map { all[$0].atomicity } == .strict
+    }
+
     public func keyspace(of key: [UInt8]) -> Keyspace? { finder.index(of: key).map { all[$0] } }
 
     private func firstIndex(notBefore prefix: [UInt8]) -> Int {
@@ -57,12 +62,13 @@ public struct Keyspaces: Hashable, Sendable {
     /// Makes the keyspace, or changes what is named of it.
     mutating func set(
         _ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil,
-        mode: Keyspace.Mode? = nil
+        mode: Keyspace.Mode? = nil, atomicity: Keyspace.Atomicity? = nil
     ) {
         var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
         keyspace.set(quorums)
         if let n { keyspace.n = n.number }
         if let mode { keyspace.mode = mode.mode }
+        if let atomicity { keyspace.atomicity = atomicity }
         put(keyspace, at: prefix)
     }
 

@@ -66,10 +66,10 @@ extension TopologyChange {
             bytes.append(Kind.weigh.rawValue)
             id.encode(into: &bytes)
             bytes.appendVarint(UInt64(weight))
-        case .setKeyspace(let prefix, let quorums, let n, let mode):
+        case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity):
             bytes.append(Kind.setKeyspace.rawValue)
             bytes.appendSized(prefix)
-            Policy(quorums: quorums, n: n, mode: mode).encode(into: &bytes)
+            Policy(quorums: quorums, n: n, mode: mode, atomicity: atomicity).encode(into: &bytes)
         case .unsetKeyspace(let prefix):
             bytes.append(Kind.unsetKeyspace.rawValue)
             bytes.appendSized(prefix)
@@ -128,7 +128,9 @@ extension TopologyChange {
         case .setKeyspace:
             let prefix = try reader.readSized(max: Keyspace.prefixSizeMax)
             let policy = try Policy(from: &reader)
-            self = .setKeyspace(prefix: prefix, policy.quorums, n: policy.n, mode: policy.mode)
+            self = .setKeyspace(
+                prefix: prefix, policy.quorums, n: policy.n, mode: policy.mode,
+                atomicity: policy.atomicity)
         case .unsetKeyspace:
             self = .unsetKeyspace(prefix: try reader.readSized(max: Keyspace.prefixSizeMax))
         case .rezone:

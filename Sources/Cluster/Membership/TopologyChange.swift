@@ -26,7 +26,8 @@ public enum TopologyChange: Hashable, Sendable {
     case steer(MovePlan.Order, plan: UInt64)
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
     case setKeyspace(
-        prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil)
+        prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil,
+        atomicity: Keyspace.Atomicity? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
     /// Makes all keys of a database linearizable, or leaves their modes to keyspaces and settings.
@@ -76,7 +77,7 @@ extension Topology {
             holders.contains { number in
                 member(number).map { change.forgotten.contains($0.id) } ?? false
             }
-        case .setKeyspace(let prefix, _, _, _), .unsetKeyspace(let prefix):
+        case .setKeyspace(let prefix, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase:
             false
@@ -85,8 +86,8 @@ extension Topology {
 
     func keyspaces(after change: TopologyChange) -> Keyspaces {
         var next = keyspaces
-        if case .setKeyspace(let prefix, let quorums, let n, let mode) = change {
-            next.set(prefix, quorums, n: n, mode: mode)
+        if case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity) = change {
+            next.set(prefix, quorums, n: n, mode: mode, atomicity: atomicity)
         }
         if case .unsetKeyspace(let prefix) = change { next.unset(prefix) }
         return next

@@ -16,9 +16,9 @@ public enum EngineOperation: Sendable, Equatable {
     indirect case fencingToken(ifEqual: [UInt8]?)
     /// The commands between `MULTI` and `EXEC`.
     indirect case transaction(SlotTransaction)
-    indirect case step(TransactionStep)
-    /// Evaluated like any read: see `OptimisticRead`.
-    case optimisticRead(sinceMs: UInt64)
+    case step(TransactionStep)
+    /// A forwarded `OptimisticRead`.
+    indirect case optimisticRead(Operation, OptimisticRead.Start)
 }
 
 extension KeyOperation {

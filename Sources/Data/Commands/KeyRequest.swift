@@ -15,6 +15,8 @@ public struct KeyRequest: Sendable, Equatable {
     public var consistency: ConsistencyOverride?
     /// Nil for the connection's.
     public var database: Database?
+    /// For an `OptimisticRead`: when its command began, by the monotonic clock. Otherwise 0.
+    public var stableSinceNs: UInt64 = 0
 
     public init(
         key: [UInt8], operation: Operation, consistency: ConsistencyOverride? = nil,
@@ -37,6 +39,7 @@ public struct KeyRequest: Sendable, Equatable {
         case .get: [Self.getName, key]
         case .set(let value): [Self.setName, key, value]
         case .command(let command): command.arguments(key: key)
+        case .step(let step): step.arguments(key: key)
         }
     }
 

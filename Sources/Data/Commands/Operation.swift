@@ -1,6 +1,6 @@
 internal import MartletEssentials
 internal import MartletObjects
-internal import MartletRESP
+public import MartletRESP
 
 /// What one command does to one key: a read, and perhaps a write.
 ///
@@ -9,6 +9,8 @@ public enum Operation: Sendable, Equatable {
     case get
     case set([UInt8])
     case command(ParsedCommand)
+    /// It gets its arguments only if it is forwarded.
+    case step(TransactionStep)
 
     /// What an operation needs to know and may do.
     public enum Kind: Sendable, Equatable {
@@ -52,6 +54,7 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .get: "get"
         case .set: "set"
+        case .step: TransactionStep.spec.name
         case .command(let command): command.name
         }
     }
@@ -60,6 +63,7 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .get: .read
         case .set: .blindWrite
+        case .step(let step): step.access
         case .command(let command): command.body.kind
         }
     }
@@ -69,6 +73,7 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .get: 0
         case .set(let value): value.count
+        case .step(let step): step.payloadSize
         case .command(let command): command.payloadSize
         }
     }
@@ -78,18 +83,23 @@ public enum Operation: Sendable, Equatable {
         switch self {
         case .get: size
         case .set(let value): Self.storingCost * value.count
+        case .step(let step): Self.storingCost * step.payloadSize
         case .command(let command): command.body.workload.bytes(onValueOf: size)
         }
     }
 
     /// Nil unless the engine evaluates the operation itself.
     public var engineOperation: EngineOperation? {
-        if case .command(let command) = self { command.body.engineOperation } else { nil }
+        switch self {
+        case .get, .set: nil
+        case .command(let command): command.body.engineOperation
+        case .step(let step): .step(step)
+        }
     }
 
     private var traits: KeyOperation.Traits {
         switch self {
-        case .get: []
+        case .get, .step: []
         case .set: .mayKeepValue
         case .command(let command): command.body.traits
         }
@@ -121,10 +131,13 @@ public enum Operation: Sendable, Equatable {
 
     /// Nil for any other operation.
     public var transactionStep: TransactionStep? {
-        guard traits.contains(.isTransactionStep), case .step(let step) = engineOperation else {
-            return nil
-        }
-        return step
+        if case .step(let step) = self { step } else { nil }
+    }
+
+    /// Whether its write, by this reply, only serves to win over a concurrent removal.
+    public func isRedundant(_ reply: Reply) -> Bool {
+        guard traits.contains(.rewritesMembers), case .integer(0) = reply else { return false }
+        return true
     }
 
     /// Whether it is the commands of a `MULTI` block.
@@ -143,6 +156,7 @@ public enum Operation: Sendable, Equatable {
             case .set(let value):
                 try input.checkSize(value.count)
                 return Outcome(.ok, .assign(value, deadline: .remove))
+            case .step: fatalError("the engine takes the steps of transactions")
             case .command(let command):
                 let outcome = try command.body.evaluate(input)
                 if let mutation = outcome.mutation, mutation.writesCollection {

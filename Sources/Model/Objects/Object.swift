@@ -111,15 +111,21 @@ public struct Object: Sendable, Equatable {
     /// what is there counts: the dots, which of their parts, expired or not, their stamps, which
     /// one side may have settled, and lifts; what is in them follows from the dots. And so does how
     /// far counters are covered, which a client's context of an older format does not tell exactly.
-    public var fingerprint: UInt64 { fingerprint(of: 7) }
+    public var fingerprint: UInt64 { fingerprint(of: 7, seed: context.fingerprint) }
 
     /// The same without telling whether a payload was dropped at its deadline: each replica does so
     /// in its own time, and nobody needs to hear of it.
-    public var lastingFingerprint: UInt64 { fingerprint(of: 6) }
+    public var lastingFingerprint: UInt64 { fingerprint(of: 6, seed: context.fingerprint) }
+
+    /// Of a live object: changes when a client writes it or a field expires, but not when only its
+    /// causal context changes.
+    public func valueFingerprint(nowMs: UInt64) -> UInt64 {
+        fingerprint(of: 6, seed: UInt64(expiredFieldCount(nowMs: nowMs)))
+    }
 
     /// - Parameter parts: which of `Entry.parts` count.
-    private func fingerprint(of parts: UInt8) -> UInt64 {
-        var hash = context.fingerprint
+    private func fingerprint(of parts: UInt8, seed: UInt64) -> UInt64 {
+        var hash = seed
         entries.forEach { entry in
             let salt =
                 UInt64(entry.parts & parts) &+ entry.stamp.rawValue &* 8 &+ entry.lift &* 61

@@ -23,7 +23,8 @@ public protocol AdminBackend: Sendable {
     /// Makes the keyspace, or changes what is named of it, and returns once that is made. Keys
     /// get another n by a plan, afterwards.
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
+        atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

@@ -35,14 +35,15 @@ public struct KeyspaceReport: Sendable {
     ///
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
-    ///                     "mode"}],
+    ///                     "mode", "atomicity"}],
     ///      "moving", "linearizable_databases", "mode_change"}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
     /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
-    /// `mode_change` is `draining`, `handoff`, `comparing` or null.
+    /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is `strict` or
+    /// null.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
@@ -72,6 +73,7 @@ public struct KeyspaceReport: Sendable {
         numbers.w = keyspace.quorums.w?.count(of: n) ?? numbers.w
         members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))
         members.append(JSON.Member("mode", keyspace.mode.map { .string($0.rawValue) } ?? .null))
+        members.append(JSON.Member("atomicity", keyspace.atomicity == .strict ? "strict" : .null))
         return .object(members)
     }
 

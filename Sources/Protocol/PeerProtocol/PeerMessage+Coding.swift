@@ -19,6 +19,7 @@ private enum Kind {
     static let tree: UInt8 = 11
     static let cellsWanted: UInt8 = 12
     static let log: UInt8 = 13
+    static let intent: UInt8 = 14
     static let epochWanted: UInt8 = 16
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
@@ -63,6 +64,13 @@ extension PeerMessage {
             bytes.append(Kind.unlock)
             bytes.appendVarint(id)
             key.encode(into: &bytes)
+        case .intent(let id, let key, let transaction, let record, let wantsDurability):
+            bytes.append(Kind.intent)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
+            transaction.encode(into: &bytes)
+            bytes.appendSized(record)
+            bytes.append(wantsDurability ? 1 : 0)
         case .cellsWanted(let id, let key, let query):
             bytes.append(Kind.cellsWanted)
             bytes.appendVarint(id)
@@ -186,7 +194,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .log, .cellsWanted, .wrote,
+            .wait, .log, .intent, .cellsWanted, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -246,6 +254,10 @@ extension PeerMessage {
                 id: id, key: key, mode: mode, fingerprint: fingerprint,
                 patienceMs: patienceMs)
         case Kind.unlock: self = .unlock(id, try PeerKey(from: &reader))
+        case Kind.intent:
+            self = .intent(
+                id: id, key: try PeerKey(from: &reader), try TransactionID(from: &reader),
+                record: try reader.readSized(), wantsDurability: try reader.readFlag())
         case Kind.cellsWanted:
             let key = try PeerKey(from: &reader)
             self = .cellsWanted(id: id, key: key, query: try reader.readSized())

@@ -36,6 +36,10 @@ public enum PeerMessage: Sendable, Equatable {
     case lock(id: UInt64, key: PeerKey, mode: LockMode, fingerprint: UInt64, patienceMs: UInt32)
     /// Release the lock that the request with this ID has asked for. It has no response.
     case unlock(UInt64, PeerKey)
+    /// Store this prepared write beside its transaction's lock; answer `wrote`. With ID 0 and no
+    /// record, drop it. From feature level 4 on.
+    indirect case intent(
+        id: UInt64, key: PeerKey, TransactionID, record: [UInt8], wantsDurability: Bool)
     /// Send the cells of this collection that a replica with this `CellQuery` lacks; answer
     /// `differs`. From feature level 3 on.
     case cellsWanted(id: UInt64, key: PeerKey, query: [UInt8])
@@ -76,7 +80,8 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .cellsWanted, .wait, .log, .hintsKept, .epochTold, .executed, .control:
+            .lock, .unlock, .intent, .cellsWanted, .wait, .log, .hintsKept, .epochTold, .executed,
+            .control:
             nil
         }
     }
@@ -89,7 +94,7 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
-            .lock(let id, _, _, _, _), .cellsWanted(let id, _, _):
+            .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _):
             id == 0 ? nil : id
         case .unlock, .wait, .log, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
             .handedOver,
@@ -107,7 +112,8 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .unlock, .intent, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree,
+            .treeTold,
             .epochWanted,
             .execute,
             .wrote,
@@ -138,7 +144,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .unlock, .intent, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree,
+            .treeTold,
             .epochWanted,
             .execute,
             .wrote,
@@ -166,7 +173,8 @@ public enum PeerMessage: Sendable, Equatable {
         case unreadable = 8
         /// The node is about to end, and coordinates nothing new.
         case leaving = 9
-        /// A lock may not wait for a transaction's, or a transaction's for another lock.
+        /// A lock may not wait for a transaction's, or a transaction's for another lock. From
+        /// feature level 4 on also: a transaction has the key, so ask again.
         case locked = 10
     }
 }

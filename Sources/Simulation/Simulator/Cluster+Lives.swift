@@ -37,6 +37,7 @@ extension Cluster {
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
         settings.mode = options.mode
+        settings.requestTimeoutMs = options.consistency.timeoutMs
         settings.hintBytesMax = options.hintBytesMax
         settings.hintAgeMsMax = options.hintAgeMsMax
         settings.purgeRestNs = UInt64(options.purgeRestMs) * 1_000_000
@@ -98,12 +99,16 @@ extension Cluster {
             self[index].disk.scan(
                 .meta, from: LogRecords.keysStart, to: LogRecords.keysEnd, .unlimited
             ).records)
+        let intents = self[index].disk.scan(
+            .meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited
+        ).records.compactMap(IntentRecord.init)
         if logs == nil { violations.append("the records of the logs cannot be read") }
         for shard in 0..<shards {
             let accounts = self[index].disk.hintAccounts(shard: shard, of: sharding)
             post(.hintsFound(accounts), to: index, shard: shard)
             post(.treesFound(trees), to: index, shard: shard)
             if let logs, !logs.isEmpty { post(.logsFound(logs), to: index, shard: shard) }
+            if !intents.isEmpty { post(.intentsFound(intents), to: index, shard: shard) }
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
             if !gaps.isEmpty { post(.unverifiedFound(gaps), to: index, shard: shard) }
         }

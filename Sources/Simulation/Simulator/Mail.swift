@@ -200,6 +200,7 @@ struct Mail {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .intent(_, let key, _, _, _),
             .cellsWanted(_, let key, _):
             return sharding.shard(of: Position(rawValue: key.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))

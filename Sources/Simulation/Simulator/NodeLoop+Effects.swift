@@ -23,7 +23,9 @@ extension NodeLoop {
         }
         switch effect {
         case .write(let change):
-            if case .put(.meta, let key, _) = change, !key.starts(with: LogRecords.keysStart) {
+            if case .put(.meta, let key, _) = change, !key.starts(with: LogRecords.keysStart),
+                !key.starts(with: IntentRecord.keysStart)
+            {
                 cluster.trace.note(.storage, cluster[index].name, "drop all")
             }
             state.changes.append(change)

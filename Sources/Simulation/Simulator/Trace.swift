@@ -102,6 +102,8 @@ struct Trace {
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes
             return "cells of \(Text.show(key.bytes))?"
+        case .intent(let id, let key, _, _, _):
+            return "\(id == 0 ? "withdraw" : "intent") \(Text.show(key.bytes))"
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .log(let message): return message.text
         case .wait(let message):
@@ -150,7 +152,7 @@ struct Trace {
             switch try ControlMessage(decoding: bytes) {
             case .joinRequest: return "let me join"
             case .propose(_, .join): return "propose a join"
-            case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode)):
+            case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode, _)):
                 let replicas =
                     (n.map { " n \($0.number ?? 0)" } ?? "")
                     + (mode.map { " \($0.mode?.rawValue ?? "default")" } ?? "")

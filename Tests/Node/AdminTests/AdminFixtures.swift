@@ -219,7 +219,8 @@ final class FixedBackend: AdminBackend {
     }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
+        atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport {
         try check()
         let keyspace = Keyspace(prefix: prefix, quorums: quorums, mode: mode?.mode)

@@ -86,6 +86,9 @@ enum PeerSamples {
                     leaseMs: 5000, mayWrite: true, mayWait: false)), fingerprint: 1,
             patienceMs: 1000),
         .unlock(27, key),
+        .intent(
+            id: 28, key: key, TransactionID(driver: NodeNumber(rawValue: 2), run: 3, serial: 4),
+            record: [5], wantsDurability: true),
         .wait(WaitMessage(.renew, waiter: .max, key: key, want: .sortedSet, sinceMs: 28)),
         .wait(WaitMessage(.join, waiter: 1, key: key, want: .group([103]), sinceMs: 28)),
         .wait(

@@ -87,7 +87,9 @@ enum SetCommands {
     /// Also writes members that are present, so that the add wins over a concurrent removal.
     private static func add(_ arguments: ArgumentList) -> KeyOperation {
         let members = arguments.arguments(from: 2)
-        return KeyOperation(.readModifyWrite, payloadSize: arguments.size(from: 2)) {
+        return KeyOperation(
+            .readModifyWrite, payloadSize: arguments.size(from: 2), traits: .rewritesMembers
+        ) {
             input throws(CommandFailure) in
             let set = try input.set() ?? .empty
             let added = Set(members.lazy.filter { !set.contains($0) })

@@ -2,20 +2,22 @@ public import MartletEssentials
 internal import MartletObjects
 internal import MartletPlacement
 public import MartletRESP
+public import MartletRecords
 
 /// The write-once records that decide transactions which write several keys.
 ///
-/// They are fields of a few hashes per node in the system database, so they are replicated, moved
-/// and repaired like any data. A commit record holds the transaction's writes; an abort record is
-/// written by whoever gives up waiting for it. Each is written only if the other is absent, under
-/// the hash's lock and with a majority of its primaries.
+/// They are fields of hashes in the system database, so they are replicated, moved and repaired
+/// like any data. The hash is in the partition of one of the transaction's keys, or below feature
+/// level 4 one of a few per node. A commit record holds the writes that are not stored as intents;
+/// an abort record is written by whoever gives up waiting for it. Each is written only if the other
+/// is absent, under the hash's lock and with a majority of its primaries.
 public enum TransactionDecision {
     /// One key's part of a commit record.
     public struct Write: Sendable {
-        public let key: TransactionKey
+        public let key: ObjectKey
         public let record: [UInt8]
 
-        public init(key: TransactionKey, record: [UInt8]) {
+        public init(key: ObjectKey, record: [UInt8]) {
             (self.key, self.record) = (key, record)
         }
     }
@@ -24,6 +26,8 @@ public enum TransactionDecision {
     /// A commit record that reached only a replica which then failed must find the abort record
     /// when that replica returns. This is as long as hints are kept by default.
     private static let lifetimeMs: UInt64 = 7 * 86_400_000
+    /// Intents wait for their decision on disk, also while the whole cluster is down.
+    private static let intentLifetimeMs: UInt64 = 400 * 86_400_000
     private static let (commitTag, abortTag) = (UInt8(ascii: "c"), UInt8(ascii: "a"))
 
     /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is
@@ -40,6 +44,9 @@ public enum TransactionDecision {
             [commitTag] + arguments.argument(2), [abortTag] + arguments.argument(2)
         )
         let proposal = arguments.argumentCount > 3 ? arguments.argument(3) : nil
+        var reader = ByteReader(arguments.argument(2))
+        let keptMs =
+            (try? TransactionID(from: &reader))?.usesIntents == true ? intentLifetimeMs : lifetimeMs
         return KeyOperation(
             .readModifyWrite, payloadSize: proposal?.count ?? 0,
             traits: [.undoesRemoval, .alwaysLocks]
@@ -52,7 +59,7 @@ public enum TransactionDecision {
             }
             let edit = HashEdit.set(
                 proposal == nil ? abort : commit, value: proposal ?? [],
-                deadline: .set(input.nowMs + lifetimeMs))
+                deadline: .set(input.nowMs + keptMs))
             return Outcome(proposal == nil ? .null : .ok, .edit(.hash([edit])))
         }
     }
@@ -61,24 +68,23 @@ public enum TransactionDecision {
     public static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
         let arguments = [name(of: id)] + (writes.map { [encode($0)] } ?? [])
         return request(
-            Operation("martlet.decide", arguments: arguments), id.driver, stripe(of: id))
+            Operation("martlet.decide", arguments: arguments), on: key(of: id))
     }
 
     /// Removes the commit records of transactions whose writes are all stored. Only their driver's
     /// node may: it would take a later abort record for the decision.
     public static func forget(_ ids: [TransactionID]) -> [KeyRequest] {
-        (0..<2 * stripes).compactMap { stripe in
-            let some = ids.filter { self.stripe(of: $0) == stripe }
-            let fields = some.map { [commitTag] + name(of: $0) }
-            return some.first.map {
-                request(Operation("HDEL", arguments: fields), $0.driver, stripe)
-            }
+        Dictionary(grouping: ids, by: key(of:)).sorted { $0.value[0] < $1.value[0] }.map {
+            key, ids in
+            request(Operation("HDEL", arguments: ids.map { [commitTag] + name(of: $0) }), on: key)
         }
     }
 
-    /// Lists the records of a node's transactions. Pass each reply to `committed(in:)`.
+    /// Lists a node's records of feature level 3. Pass each reply to `committed(in:)`.
     public static func list(of node: NodeNumber, usesLogs: Bool) -> [KeyRequest] {
-        (0..<(usesLogs ? 2 * stripes : stripes)).map { request(Operation("HKEYS"), node, $0) }
+        (0..<(usesLogs ? 2 * stripes : stripes)).map {
+            request(Operation("HKEYS"), on: key(node, stripe: $0))
+        }
     }
 
     /// The transactions that have a commit record.
@@ -90,20 +96,37 @@ public enum TransactionDecision {
         }
     }
 
-    /// Those from `stripes` on are linearizable keys.
-    private static func stripe(of id: TransactionID) -> UInt64 {
-        id.run % stripes + (id.isLinearizable ? stripes : 0)
+    private static func key(of id: TransactionID) -> [UInt8] {
+        let key = key(id.driver, stripe: id.run % stripes + (id.isLinearizable ? stripes : 0))
+        return id.decisionSlot.map { key + hashTag(tags[Int($0)]) } ?? key
     }
 
-    private static func request(_ operation: Operation, _ node: NodeNumber, _ stripe: UInt64)
-        -> KeyRequest
-    {
+    /// Stripes from `stripes` on are linearizable keys.
+    private static func key(_ node: NodeNumber, stripe: UInt64) -> [UInt8] {
+        (stripe < stripes ? [] : TransactionID.linearizableDecisions)
+            + "decisions:\(node.rawValue):\(stripe)".utf8
+    }
+
+    /// On disk: for each slot, the least two-byte hash tag without a closing brace that has it.
+    private static let tags: [UInt16] = {
+        var tags = [UInt16](repeating: 0, count: Partitioning.countMax)
+        for tag in (0...UInt16.max).reversed() {
+            let key = hashTag(tag)
+            if key[1] != key[3], key[2] != key[3] { tags[Int(Position(of: key).slot)] = tag }
+        }
+        return tags
+    }()
+
+    private static func hashTag(_ tag: UInt16) -> [UInt8] {
+        [UInt8(ascii: "{"), UInt8(tag >> 8), UInt8(tag & 0xFF), UInt8(ascii: "}")]
+    }
+
+    private static func request(_ operation: Operation, on key: [UInt8]) -> KeyRequest {
         var consistency = ConsistencyOverride()
         (consistency.quorums.r, consistency.quorums.pr) = (.quorum, .quorum)
         (consistency.quorums.w, consistency.quorums.pw) = (.quorum, .quorum)
-        let prefix = stripe < stripes ? [] : TransactionID.linearizableDecisions
         return KeyRequest(
-            key: prefix + Array("decisions:\(node.rawValue):\(stripe)".utf8), operation: operation,
+            key: key, operation: operation,
             consistency: consistency, database: .system)
     }
 
@@ -129,7 +152,7 @@ public enum TransactionDecision {
         var (reader, writes) = (ByteReader(record), [Write]())
         while !reader.isAtEnd {
             guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
-            let key = TransactionKey(try reader.readSized(), in: database)
+            let key = ObjectKey(try reader.readSized(), in: database)
             writes.append(Write(key: key, record: try reader.readSized()))
         }
         return writes

@@ -1,4 +1,5 @@
 public import MartletPlacement
+public import MartletRecords
 
 /// A key of a transaction. Locks are waited for in this order.
 public struct TransactionKey: Hashable, Comparable, Sendable {
@@ -10,12 +11,13 @@ public struct TransactionKey: Hashable, Comparable, Sendable {
         self.database = database
     }
 
+    public init(_ key: ObjectKey) { self.init(key.bytes, in: key.database) }
+
+    public var objectKey: ObjectKey { ObjectKey(bytes, in: database) }
+
     public static func < (left: Self, right: Self) -> Bool {
         guard left.database == right.database else { return left.database < right.database }
         return left.bytes.lexicographicallyPrecedes(right.bytes)
     }
 
-    public func request(_ step: TransactionStep) -> KeyRequest {
-        KeyRequest(key: bytes, operation: step.operation, database: database)
-    }
 }

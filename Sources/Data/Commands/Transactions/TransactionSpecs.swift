@@ -50,7 +50,8 @@ enum TransactionSpecs {
             summary: "Carry out commands on keys of one slot with none of others between them",
             isInternal: true,
             run: .key(transaction)),
-        TransactionStep.spec, OptimisticRead.spec, TransactionDecision.spec,
+        TransactionStep.spec, OptimisticRead.wallSpec, OptimisticRead.monotonicSpec,
+        TransactionDecision.spec,
     ]
 
     private static func version(_: ArgumentList) -> KeyOperation {

@@ -3,8 +3,8 @@ public import MartletRESP
 
 /// The number by which `WATCH` tells whether a key has changed: by a write, an expiry or a flush.
 ///
-/// A flush does not change an absent key, though it drops its tombstone. So the version of such a
-/// key keeps its parts apart. On the wire:
+/// A flush or a purge does not change an absent key, though it drops its tombstone. So the version
+/// of such a key keeps its parts apart. On the wire:
 ///
 ///     0xAB5E (16 bits), hash of the last flush (16), hash of the tombstone or 0 for none (32)
 public enum WatchVersion {
@@ -13,11 +13,14 @@ public enum WatchVersion {
     /// - Parameters:
     ///   - flushStamp: of the cluster's last flush.
     ///   - tagsAbsent: false while nodes of release 0.1.0 may compute versions too.
+    ///   - isByValue: false while nodes of release 0.2.0 may.
     public static func of(
-        _ object: borrowing Object, flushStamp: UInt64, nowMs: UInt64, tagsAbsent: Bool
+        _ object: borrowing Object, flushStamp: UInt64, nowMs: UInt64, tagsAbsent: Bool,
+        isByValue: Bool = false
     ) -> Int64 {
         let flush = flushStamp &* 0x9E37_79B9_7F4A_7C15
         var version = object.fingerprint ^ flush ^ (object.isExpired(nowMs: nowMs) ? 1 : 0)
+        if isByValue { version = object.valueFingerprint(nowMs: nowMs) ^ flush }
         if tagsAbsent, !object.isLive(nowMs: nowMs) {
             let fingerprint = object.lastingFingerprint
             let tombstone =
@@ -35,6 +38,6 @@ public enum WatchVersion {
         guard case .integer(let current) = reply else { return false }
         let (old, new) = (UInt64(bitPattern: watched), UInt64(bitPattern: current))
         let isStillAbsent = old >> 48 == absentTag && new >> 48 == absentTag
-        return old == new || isStillAbsent && old >> 32 != new >> 32 && new & 0xFFFF_FFFF == 0
+        return old == new || isStillAbsent && new & 0xFFFF_FFFF == 0
     }
 }

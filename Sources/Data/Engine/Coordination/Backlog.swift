@@ -59,6 +59,7 @@ extension Coordination {
             reads.rounds.ids.filter { reads.rounds[$0]?.awaitedNodes.contains(node) == true }
             + writes.rounds.ids.filter { id in writes.rounds.look(id) { $0?.awaits(node) == true } }
             + forwarding.requests.ids.filter { forwarding.requests[$0]?.awaits(node) == true }
+        for id in intentRounds.ids { noteIntent(id, isStored: false, by: node, &context) }
         for id in ids { backlog.items.append(.lost(id, by: node)) }
         drainBacklog(&store, &context)
     }

@@ -50,7 +50,10 @@ struct Coordination: Sendable {
     var keptLocks: [ObjectKey: HeldLocks] = [:]
     var branches = Branches()
     var logs = PartitionLogs()
-    var recentClaims = RecentClaims()
+    var intents = Intents()
+    var intentRounds = FlightTable<IntentRound>(.intent)
+    /// When the shard first reached a peer.
+    var firstLinkNs: UInt64?
     var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
     var forwarding = Forwarding()
@@ -143,8 +146,9 @@ struct Coordination: Sendable {
         logs.noteReachable(node, context.routing.partitioning)
         gate.noteLinkOpened(to: node, &context)
         if startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs) {
-            recentClaims.noteStart(nowMs: context.now.wallMs)
+            firstLinkNs = context.now.monotonicNs
         }
+        intents.noteLinkOpened(context.now)
         if startupLinks.isWaiting { wakeRetries(&context) }
     }
 
@@ -169,6 +173,8 @@ struct Coordination: Sendable {
             mergeCopy(record, of: id, from: node, fetches: 0, &store, &context)
         case .wrote(let id, _) where FlightKind(of: id) == .read:
             noteRead(id, .repaired, from: node, &store, &context)
+        case .wrote(let id, _) where FlightKind(of: id) == .intent:
+            noteIntent(id, isStored: true, by: node, &context)
         case .wrote(let id, let isDurable):
             noteWritten(id, by: node, isDurable: isDurable, &store, &context)
         case .wroteBeside(let id, let isDurable, let wasKnown, let record):
@@ -187,7 +193,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff, .wait, .log, .cellsWanted,
+            .handoff, .wait, .log, .intent, .cellsWanted,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
@@ -206,6 +212,7 @@ struct Coordination: Sendable {
             noteLockResponse(id, from: node, &store, &context)
         case .write: failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
         case .forward: failForward(id, at: node, refusal, &store, &context)
+        case .intent: noteIntent(id, isStored: false, by: node, &context)
         case .handoff, nil: break
         }
     }
@@ -225,6 +232,8 @@ struct Coordination: Sendable {
         stalledPeers.tick(nowNs: context.now.monotonicNs)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
+        expireIntentRounds(&context)
+        intents.tick(&context)
         startupLinks.tick(nowNs: context.now.monotonicNs)
         wakeRetries(&context)
         if context.routing.linearizable.isUsed { tickLogs(&store, &context) }
@@ -298,6 +307,7 @@ extension Coordination {
             ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             ("transactions", transactions.isEmpty && pinnedSlots.isEmpty && branches.isEmpty),
+            ("prepared writes", intentRounds.count == 0),
             ("locks", keptLocks.isEmpty && keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
             ("partition logs", logs.replyCount == 0 && logs.lockCount == 0),
             ("repeated commands", undone.isEmpty && repeated.isEmpty),
@@ -311,7 +321,7 @@ extension Coordination: InFlightRequests {
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
             writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
-            branches.all.map(\.locks.replicas.view.epoch).min() ?? .max)
+            branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max, intents.oldestEpoch)
     }
 
     var replicaSets: [ReplicaSet] {
@@ -325,12 +335,14 @@ extension Coordination: InFlightRequests {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }
             <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
+            || intents.doubtCount > 0 && intents.containsKey(in: positions)
             || branches.all.contains {
                 $0.startedNs <= startedNs && positions.contains($0.key.position)
             }
     }
 
     func mayCommitWrite(to key: ObjectKey) -> Bool {
-        branches[key] != nil || keyLocks.claimsEndNs(on: key) != nil || logs.isInUse(key)
+        branches.contains(key) || intents.contains(key) || keyLocks.claimsEndNs(on: key) != nil
+            || logs.isInUse(key)
     }
 }

@@ -51,6 +51,12 @@ public struct Request: Sendable {
     var locking = Locking.none
     /// See `TransactionStep.usesReserve`.
     var usesReserve = false
+    /// Whether the key's last write has seen the same time as this command.
+    var hasOwnClock = false
+    /// Whether a replica has refused its lock for that of a round with another arbiter.
+    var wasRefused = false
+    /// See `KeyRequest.stableSinceNs`.
+    public var stableSinceNs: UInt64 = 0
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max

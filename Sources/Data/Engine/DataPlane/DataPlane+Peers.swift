@@ -16,7 +16,7 @@ extension DataPlane {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
         switch message {
-        case .write, .check, .lock, .unlock, .cellsWanted, .forward, .hint, .epochWanted:
+        case .write, .check, .lock, .unlock, .intent, .cellsWanted, .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)

@@ -1,3 +1,4 @@
+public import MartletCommands
 public import MartletEssentials
 public import MartletMembership
 internal import MartletPlacement
@@ -39,13 +40,20 @@ public struct DataPlane: Sendable {
     public mutating func apply(
         _ event: consuming ShardEvent, now: Now, into effects: inout [ShardEffect]
     ) {
+        if store.recentChanges.isOn {
+            store.recentChanges.noteClock(now, batch: context.batches.open)
+        }
         context.now = now
         swap(&context.effects, &effects)
         defer { swap(&context.effects, &effects) }
         switch consume event {
         case .requested(let request): coordination.admit(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
-        case .transactionRecovered(let id): coordination.noteRecovered(id, &store, &context)
+        case .transactionRecovered(let id, let outcome):
+            coordination.noteRecovered(id, outcome, &store, &context)
+        case .leaseRenewed(let id, let ms): coordination.renewLease(of: id, ms: ms, context.now)
+        case .intentsFound(let records): coordination.intents.restore(records, &context)
+        case .requestTimeoutChanged(let ms): context.settings.requestTimeoutMs = ms
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
@@ -166,8 +174,17 @@ public struct DataPlane: Sendable {
     /// - Parameter add: receives the batch's changes other than the `write` effects.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         if context.batches.hasStores { store.finishBatch(adding: add, &context) }
+        coordination.intents.finishBatch(adding: add)
         return context.batches.close()
     }
+
+    /// The prepared writes of a transaction that this shard has stored.
+    public func intents(of id: TransactionID) -> [TransactionDecision.Write] {
+        coordination.intents.writes(of: id)
+    }
+
+    /// The transactions whose intents wait for a decision.
+    public var inDoubtCount: Int { coordination.intents.doubtCount }
 
     // MARK: Peer liveness
 

@@ -8,10 +8,20 @@ public import MartletRecords
 
 /// What happens to a shard: see `DataPlane`.
 public enum ShardEvent: Sendable {
+    /// How the recovery of a transaction has ended.
+    public enum Recovery: Sendable {
+        /// It is aborted, or the writes that this shard knows of are stored.
+        case resolved
+        /// Its intents stay, and their recovery is requested again.
+        case failed
+    }
+
     case requested(Request)
     indirect case waitRequested(WaitRequest)
-    /// The transaction is aborted, or all its writes are stored: its locks can go.
-    indirect case transactionRecovered(TransactionID)
+    /// The janitor is done with the transaction, whose locks can go.
+    indirect case transactionRecovered(TransactionID, Recovery)
+    /// The transaction is still running, and keeps its locks for this long from now.
+    indirect case leaseRenewed(TransactionID, ms: UInt32)
     /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     case read(ReadToken, ReadOutcome)
@@ -68,6 +78,9 @@ public enum ShardEvent: Sendable {
     case treesFound(FoundTrees)
     /// The stored partition logs, if there are any. It precedes all messages and commands.
     indirect case logsFound(LogRecords)
+    /// The same for stored intents.
+    case intentsFound([IntentRecord])
+    case requestTimeoutChanged(ms: UInt32)
     /// Partitions found unverified at startup.
     case unverifiedFound([PartitionName])
     /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is

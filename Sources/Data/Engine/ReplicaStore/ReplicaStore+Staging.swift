@@ -12,7 +12,7 @@ struct StagedObject: Sendable {
     var entry: CacheEntry
     /// This node's last dot in it; nil without writes.
     fileprivate(set) var lastDot: Dot?
-    fileprivate let isBaseSpilled: Bool
+    let isBaseSpilled: Bool
     /// The time that its writes have seen.
     fileprivate var writtenMs = UInt64.max
 
@@ -30,8 +30,8 @@ extension ReplicaStore {
     /// Reserves the key's next dots, until `endStaging`.
     mutating func beginStaging(_ handle: CacheHandle) -> StagedObject {
         let (key, object, isSpilled) = withEntry(handle) { ($0.key, $0.object, $0.spill != nil) }
-        invariant(stagedKeys[key] == nil, "two transactions stage one key")
-        stagedKeys[key] = true
+        invariant(!stagedKeys.contains(key), "two transactions stage one key")
+        stagedKeys.insert(true, for: key)
         var entry = CacheEntry(key: key, object: object)
         entry.usedSeconds = withEntry(handle) { $0.usedSeconds }
         return StagedObject(base: object, entry: entry, isBaseSpilled: isSpilled)
@@ -39,7 +39,10 @@ extension ReplicaStore {
 
     /// False once this node has written the key itself, which only a failure allows. The staged
     /// object must then get no more writes.
-    func isUndisturbed(_ staged: StagedObject) -> Bool { stagedKeys[staged.entry.key] == true }
+    @inline(__always)
+    func isUndisturbed(_ key: ObjectKey) -> Bool {
+        stagedKeys.index(of: key).map { stagedKeys.values[$0] } ?? false
+    }
 
     mutating func stage(
         _ mutation: Mutation, in staged: inout StagedObject, nowMs: UInt64,
@@ -61,9 +64,33 @@ extension ReplicaStore {
         return ObjectPatch.encode(outline: object.outline(), base: staged.base.context, changes)
     }
 
+    /// Whether the entry is still the staged object's base, so that `commit` needs no merge.
+    mutating func canCommit(
+        _ staged: StagedObject, to handle: CacheHandle, _ context: inout ShardContext
+    ) -> Bool {
+        cache.look(handle) { !$0.isWatched && $0.object.fingerprint == staged.base.fingerprint }
+            && staged.entry.object.context.actorCount <= context.settings.contextActorsMax
+            && context.clock.accepts(staged.entry.object.latestStamp, context.now)
+    }
+
+    /// Stores the staged object. Returns its patch if it has one, or else its head record.
+    ///
+    /// - Parameter record: the result of `record(of:)`, if known.
+    mutating func commit(
+        _ staged: StagedObject, record: [UInt8]?, to handle: CacheHandle,
+        _ context: inout ShardContext
+    ) -> [UInt8] {
+        snapshotBeforeChange(handle)
+        let expiring = context.feed.isOn ? expiringCopy(handle, &context) : nil
+        cache.look(handle) { $0.object = staged.entry.object }
+        if let expiring { noticeExpiry(of: expiring, mergedInto: handle, &context) }
+        let whole = record.flatMap { ObjectPatch.isPatch($0) ? nil : $0 }
+        return store(handle: handle, given: whole, change: .event, &context)
+    }
+
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.
     mutating func endStaging(_ staged: StagedObject, mayBeMerged: Bool) {
-        stagedKeys[staged.entry.key] = nil
+        if let index = stagedKeys.index(of: staged.entry.key) { stagedKeys.remove(at: index) }
         if let expiry = staged.avertedExpiry, let dot = staged.lastDot,
             let handle = peek(expiry.key),
             withObject(handle, { $0.context.contains(dot) })

@@ -30,9 +30,9 @@ struct ReplicaStore: Sendable {
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
     var reportedKeys: Set<ObjectKey> = []
     var changedKeys = Outbox<ObjectKey>()
-    /// The keys that have a `StagedObject`, and whether it is undisturbed. Looked up and never
-    /// iterated.
-    var stagedKeys: [ObjectKey: Bool] = [:]
+    /// The keys that have a `StagedObject`, and whether it is undisturbed.
+    var stagedKeys = KeyTable<Bool>()
+    var recentChanges = RecentChanges()
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
@@ -165,7 +165,7 @@ struct ReplicaStore: Sendable {
 
     @inline(never)
     mutating func isStaged(_ handle: CacheHandle) -> Bool {
-        stagedKeys[cache.look(handle) { $0.key }] != nil
+        stagedKeys.contains(cache.look(handle) { $0.key })
     }
 
     /// A timestamp later than all in the object and all that the shard has accepted.
@@ -199,7 +199,7 @@ struct ReplicaStore: Sendable {
     ///
     /// - Parameter given: the encoded object, if known.
     @discardableResult
-    private mutating func store(
+    mutating func store(
         handle: CacheHandle, given: [UInt8]? = nil, change: ObjectChange = .other,
         _ context: inout ShardContext
     ) -> [UInt8] {
@@ -238,6 +238,7 @@ struct ReplicaStore: Sendable {
             defer { cached.digest = digest }
             return (RecordKey.head(of: cached.key), cached.key.position, cached.digest, digest)
         }
+        recentChanges.note(position, batch: batch)
         var counted = new
         if injected(.treesMissMerges), given != nil { counted = old }
         if injected(.treesCountTwice), given != nil {
@@ -406,7 +407,7 @@ struct ReplicaStore: Sendable {
     /// Continues the key under a new actor.
     private mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.actorsRenewed += 1
-        if isStaged(handle) { stagedKeys[cache[handle].key] = false }
+        if let index = stagedKeys.index(of: cache[handle].key) { stagedKeys.values[index] = false }
         let knownMs = cache[handle].object.context.newestEpochMs(of: context.settings.node)
         cache[handle].object.note(dots.fresh(pastEpochMs: knownMs, context.now))
     }

@@ -45,7 +45,7 @@ struct EarlyMessages: Sendable {
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
             else { return false }
-        case .write, .check, .lock, .unlock, .hint, .cellsWanted, .log:
+        case .write, .check, .lock, .unlock, .intent, .hint, .cellsWanted, .log:
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
@@ -89,7 +89,9 @@ struct EarlyMessages: Sendable {
 extension PeerMessage {
     fileprivate var payloadSize: Int {
         switch self {
-        case .write(_, _, _, let record, _, _, _), .hint(_, _, _, _, let record): record.count
+        case .write(_, _, _, let record, _, _, _), .hint(_, _, _, _, let record),
+            .intent(_, _, _, let record, _):
+            record.count
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .log(let message):
             if case .append(let append) = message.body {

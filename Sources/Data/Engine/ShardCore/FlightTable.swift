@@ -6,6 +6,7 @@ enum FlightKind: UInt64, Sendable {
     case write = 1
     case forward = 2
     case handoff = 3
+    case intent = 4
 
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
 }

@@ -20,7 +20,7 @@ struct ShardContext: Sendable {
     var batches = Batches()
     var work: WorkMeter
     var pacer = Pacer()
-    var rewrites = RewriteBudget()
+    var branchBudget = BranchBudget()
     var effects: [ShardEffect] = []
     var notices = NoticeCount()
     /// Counts the passes of the event loop.

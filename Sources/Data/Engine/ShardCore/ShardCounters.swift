@@ -34,6 +34,8 @@ public struct ShardCounters: Sendable, Equatable {
     /// recovered for their locks here.
     public var branches: UInt64 = 0
     public var recoveries: UInt64 = 0
+    /// Transactions in doubt whose keys were used without the decision.
+    public var bypassedIntents: UInt64 = 0
     public var actorsPruned: UInt64 = 0
     public var amnesias: UInt64 = 0
     /// Keys that got a new actor because their own context had lost dots.

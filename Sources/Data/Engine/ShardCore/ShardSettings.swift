@@ -16,6 +16,8 @@ public struct ShardSettings: Sendable {
     public var acknowledgesDurable: Bool
     /// For keys whose keyspace sets none.
     public var mode = ConsistencyMode.ordered
+    /// The node's request timeout. Locks last and are waited for at least as under it.
+    public var requestTimeoutMs: UInt32 = 0
     /// Bytes of decoded objects held in memory.
     public var cacheBytesMax: Int
     /// Beyond this, a context's oldest actors are pruned.

@@ -81,10 +81,12 @@ struct TransactionCommands: CommandHandler {
             return true
         }
         let queued = QueuedTransaction.Command(words, command, invocation) {
-            session.planner.plan($0, ArgumentList(words), size: 0, in: session.options.database)
+            desk.planner.plan($0, ArgumentList(words), size: 0, in: session.options.database)
                 == .direct
         }
-        answer(state.queued?.append(queued, sizeMax: desk.configuration.commandBytesMax) ?? .ok)
+        answer(
+            state.queued?.append(
+                queued, parsed: invocation, sizeMax: desk.configuration.commandBytesMax) ?? .ok)
         return true
     }
 
@@ -128,9 +130,23 @@ struct TransactionCommands: CommandHandler {
     }
 
     /// A version is a question to a quorum each time that it is looked at.
-    private static let watchesMax = 1024
+    private static let watchesMax = 16_384
 
     // MARK: EXEC
+
+    /// Starts an `EXEC` that is one transaction and nothing else, so that it need not run alone.
+    /// Returns false for any other.
+    func executePipelined() -> Bool {
+        guard let queued = state.queued, state.watches.isEmpty, session.mayPipelineTransactions,
+            let part = BlockPlan.onlyPart(of: queued, in: session.options.database, desk.planner),
+            permitted(queued.commands, isNoted: false).denials.isEmpty
+        else { return false }
+        state.forget(desk.node)
+        session.start(
+            transaction(part, size: queued.size, nil), .block(queued.commands),
+            bytes: queued.memorySize)
+        return true
+    }
 
     private func execute(_ words: [[UInt8]]) {
         guard let queued = state.queued else {
@@ -148,11 +164,11 @@ struct TransactionCommands: CommandHandler {
             watches: watched.map { (TransactionKey($0.key, in: $1), $0.version) },
             size: queued.size, database: session.options.database, consistency: consistency)
         let script: TransactionScript
-        switch BlockPlan(block, session.planner) {
+        switch BlockPlan(block, desk.planner) {
         case .refused(let error): return answer(error)
         case .whole(let whole): script = whole
-        case .inParts(let parts, let reason):
-            session.noteNotAtomic(reason)
+        case .inParts(let parts, let fallback, let reason):
+            session.noteNotAtomic(fallback, reason: reason)
             script = parts
         }
         state.execution = TransactionExecution(commands, size: queued.memorySize, script)
@@ -174,18 +190,23 @@ struct TransactionCommands: CommandHandler {
     }
 
     private func begin(_ part: AtomicBlock.Part) {
+        let size = state.execution?.bytes ?? 0
         state.execution?.expect(part.isFirst ? .guarded(part.places) : .slot(part.places))
         // An earlier command of the block has set it.
         session.pending.command = nil
-        let wanted = strictest(part.settings)
-        guard part.scripts.isEmpty else {
-            return session.start(session.plan(withScripts: part, wanted), .none, bytes: 0)
-        }
-        var options = session.transactionOptions(for: Array(part.keys))
-        (options.mayWrite, options.consistency) = (part.mayWrite, wanted)
-        options.mayRunUnprotected = part.mayRunUnprotected
-        let body = CommandList(part.items, watches: part.watches)
-        session.start(MultiKeyPlan(transaction: body, options), .none, bytes: 0)
+        session.start(transaction(part, size: size, strictest(part.settings)), .none, bytes: 0)
+    }
+
+    private func transaction(_ part: AtomicBlock.Part, size: Int, _ wanted: ConsistencyOverride?)
+        -> Transaction
+    {
+        let scripts = part.hasScripts ? ScriptTransaction(session) : nil
+        let transaction = Transaction(
+            CommandList(part.items, watches: part.watches, scripts: scripts), keys: part.keys,
+            mayWrite: part.mayWrite, size: size, consistency: wanted, for: session)
+        transaction.script = scripts
+        transaction.mayRunUnprotected = part.mayRunUnprotected && scripts == nil
+        return transaction
     }
 
     /// The highest of each quorum; nil if the connection's setting is the only one.
@@ -205,14 +226,14 @@ struct TransactionCommands: CommandHandler {
     /// Checks permissions again, since they may have changed after a command was queued. As in
     /// Redis, a command that is denied now gets an error and the others run.
     private func permitted(
-        _ queued: [QueuedTransaction.Command]
+        _ queued: [QueuedTransaction.Command], isNoted: Bool = true
     ) -> ([QueuedTransaction.Command], denials: [(index: Int, reply: Reply)]) {
         guard !session.user.isUnrestricted else { return (queued, []) }
         var commands: [QueuedTransaction.Command] = []
         var denials: [(index: Int, reply: Reply)] = []
         for (index, command) in queued.enumerated() {
             if let denial = session.user.denial(of: ArgumentList(command.words)) {
-                session.note(denial, isInTransaction: true)
+                if isNoted { session.note(denial, isInTransaction: true) }
                 denials.append((index, denial.replyInTransaction))
             } else {
                 commands.append(command)

@@ -34,7 +34,7 @@ final class BlockedCommand {
         self.session = session
         self.sequence = sequence
         plan = progress.plan
-        if session.host.topology.featureLevel >= .popReceipts { plan.askForReceipts() }
+        if session.desk.featureLevel >= .popReceipts { plan.askForReceipts() }
         let loop = session.desk.index
         waiter = RequestNumber(loop: loop, session: session.index, sequence: sequence).rawValue
         keys = wait.keys.map { ObjectKey($0, in: session.options.database) }
@@ -102,7 +102,9 @@ final class BlockedCommand {
             switch action {
             case .attempt(let indices, let isRetry):
                 let attempt = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
-                progress.plan = session.isolated(attempt, arguments, size: 0)
+                let isolation = session.desk.planner.plan(
+                    attempt, arguments, size: 0, in: session.options.database)
+                progress.plan = session.isolated(attempt, by: isolation, size: 0)
                 if isRetry { restartAccounting() }
                 session.advance(progress, sequence, [])
             case .pass(let index): send(.pass, keys[index])

@@ -8,6 +8,8 @@ public import MartletRESP
 extension ClientSession {
     /// Takes a command that the session itself carries out.
     func begin(_ id: CommandID, _ arguments: [[UInt8]]) {
+        if id == .exec, TransactionCommands(session: self).executePipelined() { return }
+        if id.runsScript, mayPipelineTransactions { return run(id, arguments) }
         // A message may announce earlier writes, so it waits for them, but not for other messages.
         let isPipelined =
             id.publishes && (pending.isEmpty || pending.lastCommand?.publishes == true)

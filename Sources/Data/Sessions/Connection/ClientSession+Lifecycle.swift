@@ -62,7 +62,7 @@ extension ClientSession {
         }
         orphanedPlans += pending.plans.filter { $0.plan.outlivesClient }
         pending.abandon()
-        script?.checkLimits()
+        startHeldCommands()
         output.discard()
         desk.removeMonitor(self)
         transaction.forget(desk.node)

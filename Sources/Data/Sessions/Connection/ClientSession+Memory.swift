@@ -12,6 +12,14 @@ extension ClientDesk {
     /// Room that is made beyond what is needed, so that it is not looked for with every reply.
     private static let reliefPart = 16
 
+    /// The most that one stage of a plan may read. It gets an error before its client is evicted,
+    /// which would not stop a transaction.
+    var stageBytesMax: Int {
+        max(
+            configuration.clientMemoryBytesMax / 4 * 3, configuration.clientOutputBytesMax
+        )
+    }
+
     func relieveClients() {
         let clients = totals
         let bytesMax = configuration.clientMemoryBytesMax
@@ -55,14 +63,6 @@ extension ClientSession {
     /// that all loops share.
     static let memoryGranularity = 4 << 10
 
-    /// The most that one stage of a plan may read. It gets an error before its client is evicted,
-    /// which would not stop a transaction.
-    var stageBytesMax: Int {
-        max(
-            desk.configuration.clientMemoryBytesMax / 4 * 3, desk.configuration.clientOutputBytesMax
-        )
-    }
-
     var heldBytes: Int { info.inputBytes + info.outputBytes }
 
     /// Records what this client's buffers take, and evicts clients if all together take too much.
@@ -70,7 +70,7 @@ extension ClientSession {
         let inFlight = pending.bytes / Self.memoryGranularity * Self.memoryGranularity
         let inputBytes =
             input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
-            + subscriptions.bytes + scriptBytes
+            + subscriptions.bytes
         noteBuffers(input: inputBytes, output: unreadBytes)
         if desk.totals.bufferedBytes > desk.configuration.clientMemoryBytesMax {
             desk.relieveClients()

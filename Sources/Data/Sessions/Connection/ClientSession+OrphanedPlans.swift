@@ -10,7 +10,7 @@ extension ClientSession {
                 Int(sequence &- $0.firstSequence) < $0.replies.count
             })
         else { return }
-        progress.noteReply(reply, sequence, sizeMax: stageBytesMax)
+        progress.noteReply(reply, sequence, sizeMax: desk.stageBytesMax)
         if progress.missing == 0 { advanceOrphan(progress, progress.endStage()) }
     }
 
@@ -22,11 +22,15 @@ extension ClientSession {
         case .later: rest(progress, nil)
         case .finished(let reply):
             orphanedPlans.removeAll { $0 === progress }
-            noteFinished(progress.plan)
-            // A script's error is its own, or says that it was aborted.
-            if let script { return script.finish(reply) {} }
-            guard let error = reply.errorLine, error.outcome != .notDone else { return }
-            record(.orphanFailed(error: error.text))
+            noteUnheard(reply)
         }
     }
+
+    func noteUnheard(_ reply: Reply) {
+        guard let error = reply.errorLine, error.outcome != .notDone else { return }
+        record(.orphanFailed(error: error.text))
+    }
+
+    /// Whether requests may still carry its number.
+    var hasOrphans: Bool { !orphanedPlans.isEmpty || transaction.inFlightCount > 0 }
 }

@@ -19,7 +19,7 @@ extension ClientSession {
         guard let (command, progress) = pending.plan(with: sequence) else {
             return completeOrphanedPart(sequence, reply)
         }
-        let bytes = pending.noteReply(reply, sequence, for: progress, sizeMax: stageBytesMax)
+        let bytes = pending.noteReply(reply, sequence, for: progress, sizeMax: desk.stageBytesMax)
         if progress.missing == 0 {
             advance(progress, command, progress.endStage())
         } else if bytes > SessionOutput.batchBytesMax {
@@ -57,12 +57,13 @@ extension ClientSession {
             if ready.command == .exec { noteErrors(in: ready.reply) }
             desk.noteAnswered(ready.command, ns: durationNs, isError: ready.reply.isError)
             host.noteForeground(ns: durationNs)
-            // A transaction logs its commands when it ends, and `EXEC` itself is never logged.
-            if durationNs >= desk.slowNs, !isPart, ready.command != .exec {
+            // A transaction logs its commands when it ends.
+            if durationNs >= desk.slowNs, !isPart {
                 noteSlow(ready.words, of: ready.command, durationNs)
             }
         }
         if !state.isOpen, pending.isEmpty { finish() }
+        if !transaction.held.isEmpty { startHeldCommands() }
     }
 
     /// A reply can hold one string many times, and so be far larger once it is encoded.

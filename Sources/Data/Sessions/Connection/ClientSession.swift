@@ -41,8 +41,6 @@ public final class ClientSession {
     var tracking: SessionTracking?
     /// The last of the pending commands, if that may wait for an element.
     var blocked: BlockedCommand?
-    /// Set while the session's one plan is a transaction with scripts.
-    var script: ScriptTransaction?
     /// Plans that are being finished although the client has gone.
     var orphanedPlans: [PendingReplies.PlanProgress] = []
 
@@ -184,8 +182,12 @@ public final class ClientSession {
 
     /// Starts the command that is in the parser.
     private func begin() {
-        info.commands &+= 1
         let (command, invocation) = input.parser.interpret()
+        if transaction.inFlightCount > 0, !mayFollowTransactions(invocation) {
+            transition(.commandDeferred)
+            return holdBack()
+        }
+        info.commands &+= 1
         info.lastCommand = command
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
@@ -264,10 +266,11 @@ public final class ClientSession {
     func submit(_ request: KeyRequest, _ sequence: UInt32) {
         let key = ObjectKey(request.key, in: request.database ?? options.database)
         let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
-        host.submit(
-            Request(
-                origin: .client(number.rawValue), key: key, operation: request.operation,
-                consistency: options.quorums.resolve(request, desk)))
+        var routed = Request(
+            origin: .client(number.rawValue), key: key, operation: request.operation,
+            consistency: options.quorums.resolve(request, desk))
+        routed.stableSinceNs = request.stableSinceNs
+        host.submit(consume routed)
     }
 
     /// Takes a plan one step further.
@@ -276,14 +279,8 @@ public final class ClientSession {
     ) {
         switch progress.plan.advance(replies: replies) {
         case .finished(let reply):
-            noteFinished(progress.plan)
             if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
-            guard let script else { return complete(command, reply) }
-            script.finish(reply) { [self] in
-                // The client may have gone while the script's messages were published.
-                orphanedPlans.removeAll { $0 === progress }
-                complete(command, reply)
-            }
+            complete(command, reply)
         case .later: rest(progress, command)
         case .requests(let requests):
             // A transaction may have any number of stages, and keeps none of their replies.
@@ -292,17 +289,15 @@ public final class ClientSession {
             progress.beginStage(requests, firstSequence: first)
             beginPart(of: progress)
         }
-        if script != nil, !state.isGone { updateMemoryUsage() }
     }
 
     /// Resumes a plan later.
     func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
-        if let ms = progress.plan.transaction?.pauseMs {
-            return desk.loop.after(ms: ms) { [self] in
-                desk.longCommands.rest(self, progress, command)
-            }
+        if progress.plan.isTransaction, let call = progress.plan.innerCommand as? TransactionCall,
+            !call.isOptimistic
+        {
+            return submit(call, progress, command)
         }
-        guard let script else { return desk.longCommands.rest(self, progress, command) }
-        script.rest(progress, command)
+        desk.longCommands.rest(self, progress, command)
     }
 }

@@ -88,6 +88,7 @@ struct PendingReplies {
         case none
         case request(KeyRequest)
         case list([[UInt8]])
+        case block([QueuedTransaction.Command])
     }
 
     private struct Command {

@@ -12,7 +12,8 @@ internal import MartletRESP
 enum SessionState {
     /// The next command comes from the parser.
     case ready
-    /// A command with many arguments stays in the parser until a later pass of the loop.
+    /// A command stays in the parser: until a later pass of the loop if it has many arguments, or
+    /// until the transactions before it have ended.
     case deferred
     /// A command that runs alone waits until all earlier ones are answered.
     indirect case awaitingReplies(CommandID, arguments: [[UInt8]])

@@ -29,6 +29,8 @@ public protocol ClientHost: AnyObject {
     func submit(_ request: WaitRequest)
     /// Gives an event to this loop's shard.
     func apply(_ event: consuming ShardEvent)
+    /// The prepared writes of a transaction that this loop's shard has stored.
+    func intents(of id: TransactionID) -> [TransactionDecision.Write]
     /// Reads a page of this node's own records, on a worker.
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
     /// Counts the keys of the partitions that this node leads.

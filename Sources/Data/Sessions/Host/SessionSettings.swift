@@ -16,7 +16,7 @@ public struct SessionSettings: Sendable {
 
     public var valueBytesMax = 16 << 20
     /// The most keys of a bulk load or read that is atomic. Only the simulator lowers it.
-    public var bulkKeysMax = RequestPlanner.Bounds.usual.keys
+    public var bulkKeysMax: Int?
     public var commandBytesMax = 64 << 20
     public var replyBytesMax = 64 << 20
     public var clientOutputBytesMax = 64 << 20

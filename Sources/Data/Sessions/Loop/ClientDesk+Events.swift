@@ -7,7 +7,7 @@ public import MartletRecords
 /// What a host tells the sessions of its loop.
 extension ClientDesk {
     /// Begins to recover the previous process's transactions, which may hold clients back.
-    public func open() { _ = transactions }
+    public func open() { _ = janitor }
 
     public func accept(_ stream: any ClientStream) -> ClientSession {
         sessions.add(stream, desk: self)
@@ -17,7 +17,7 @@ extension ClientDesk {
 
     /// Whether a transaction of this loop has yet to be finished, recovered or forgotten.
     public var hasTransactions: Bool {
-        !transactions.janitor.isIdle || sessions.lingering.contains { !$0.orphanedPlans.isEmpty }
+        !janitor.isIdle || !scheduler.isIdle || sessions.lingering.contains(where: \.hasOrphans)
     }
 
     public func closeAll() { sessions.closeAll() }
@@ -35,6 +35,7 @@ extension ClientDesk {
     /// Delivers a reply to whoever has made the request.
     public func complete(_ number: UInt64, _ reply: Reply) {
         let request = RequestNumber(rawValue: number)
+        guard !request.isBatched else { return batches.complete(request.sequence, reply) }
         guard request.session != RequestNumber.ownSession else {
             return ownRequests.complete(request, reply)
         }
@@ -52,7 +53,7 @@ extension ClientDesk {
     public func resumeHeld() { sessions.resumeHeld() }
 
     /// The shard holds locks of a transaction whose driver may have failed.
-    public func recover(_ id: TransactionID) { transactions.janitor.recoverForLocks(id) }
+    public func recover(_ id: TransactionID) { janitor.recover(id) }
 
     /// A request was sent to another shard, where `count` are queued.
     public func noteBacklog(_ count: Int, at shard: Int) { turns.note(waiting: count, at: shard) }
@@ -62,8 +63,12 @@ extension ClientDesk {
     /// Call at each tick of the data plane.
     public func ticked() {
         calls.ticked(nowNs: loop.now.monotonicNs)
-        transactions.ticked()
+        janitor.ticked()
     }
+
+    /// Starts the transactions that have arrived. `endPass` does so too, but too late for this
+    /// pass's batch and messages.
+    public func startTransactions() { scheduler.startReady() }
 
     /// Writes the replies of a pass and resumes waiting commands. Returns whether another pass is
     /// needed.
@@ -73,6 +78,9 @@ extension ClientDesk {
         turns.endPass(backlog)
         let mayContinue = turns.shardBehind == nil
         sessions.flush(mayContinue ? turns : nil)
-        return mayContinue && (longCommands.goOn() || sessions.hasMore)
+        let hasContinued = mayContinue && longCommands.goOn()
+        let (hasSent, hasDrivers) = (batches.endPass(), scheduler.endPass())
+        return hasContinued || hasSent || hasDrivers || sessions.hasOutput
+            || mayContinue && sessions.hasMore
     }
 }

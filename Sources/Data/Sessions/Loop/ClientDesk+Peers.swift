@@ -21,6 +21,9 @@ extension ClientDesk {
             scripts.exchange.serve(request, done: done)
         } else if let request = FeedRequest(words: words) {
             feed.serve(request, from: node, done)
+        } else if let renewal = LeaseRenewal(words: words) {
+            renewal.apply(on: self.node)
+            done(.ok)
         } else {
             keyReader.answer(words, done)
         }

@@ -27,7 +27,10 @@ public final class ClientDesk {
     let interpreter: any ScriptInterpreter
     var random: SeededRandom
     private let start: ProcessStart
-    private(set) lazy var transactions = TransactionKeeper(self, start)
+    private(set) lazy var scheduler = TransactionScheduler(self)
+    private(set) lazy var batches = RequestBatches(self)
+    private(set) lazy var janitor = TransactionJanitor(self, start)
+    private(set) lazy var planner = RequestPlanner(host.topology, configuration)
     public private(set) lazy var keyReader = KeyReader(self)
     public internal(set) var calls = PeerCalls()
     var ownRequests = OwnRequests()
@@ -41,6 +44,11 @@ public final class ClientDesk {
     private(set) var hasKeyspaces = false
     /// Whether the cluster is known to have the feature level of collections.
     private(set) var hasCollections = false
+    /// Of the topology, which is too large to fetch for each command.
+    private(set) var featureLevel = FeatureLevel.lowest
+    private(set) var partitioning = Partitioning(count: Partitioning.countMin)
+    /// Whether this loop's shard is the whole cluster.
+    private(set) var isSoleShard = false
     /// Counts changes of the rules.
     private(set) var rulesGeneration = 0
     /// Commands that took as long go into the slow log; .max turns it off.
@@ -92,6 +100,7 @@ public final class ClientDesk {
 
     public func configure(_ configuration: SessionSettings) {
         self.configuration = configuration
+        planner = RequestPlanner(host.topology, configuration)
         let us = configuration.slowlogThresholdUs
         slowNs = us < 0 ? .max : UInt64(us) * 1000
         for session in sessions.all { session.limitsChanged(configuration) }
@@ -102,7 +111,11 @@ public final class ClientDesk {
     public func follow(_ rules: ConsistencyRules) {
         self.rules = rules
         hasKeyspaces = rules.dependsOnKey
-        hasCollections = host.topology.featureLevel >= .collections
+        let topology = host.topology
+        (featureLevel, partitioning) = (topology.featureLevel, topology.partitioning)
+        hasCollections = featureLevel >= .collections
+        isSoleShard = topology.members.count == 1 && node.shardCount == 1
+        planner = RequestPlanner(topology, configuration)
         rulesGeneration += 1
         updateUsers()
     }
@@ -121,10 +134,11 @@ public final class ClientDesk {
     public func discardAll() {
         for session in sessions.all + sessions.lingering {
             session.pending.abandon()
-            session.script?.discard()
-            (session.script, session.blocked, session.orphanedPlans) = (nil, nil, [])
+            (session.transaction.held, session.blocked, session.orphanedPlans) = ([], nil, [])
         }
         sessions.discardAll()
+        scheduler.discardAll()
+        (scheduler, batches) = (TransactionScheduler(self), RequestBatches(self))
         (longCommands, pause, scripts) = (LongCommands(), ClientPause(), ScriptDesk(self))
         (calls, ownRequests) = (PeerCalls(), OwnRequests())
         (monitors, subscribers, trackers, cancelPauseTimer) = ([], [:], [:], nil)
@@ -156,6 +170,7 @@ public final class ClientDesk {
         slowlogBudget = Self.slowlogEntriesPerSecond
         sessions.secondPassed()
         scripts.secondPassed()
+        scheduler.secondPassed()
         maintainFeed()
         statistics.secondPassed(commands: latencies.count)
     }

@@ -44,8 +44,7 @@ final class LongCommands {
     func rest(
         _ session: ClientSession, _ progress: PendingReplies.PlanProgress, _ command: UInt32?
     ) {
-        // Transactions take turns: a script may never end, and others' locks are held meanwhile.
-        guard current?.progress !== progress || progress.plan.isTransaction else {
+        guard current?.progress !== progress else {
             return isCurrentOver = false
         }
         resting.append(Resting(session: session, progress: progress, command: command))

@@ -19,8 +19,8 @@ struct SessionTable {
     mutating func add(
         _ stream: any ClientStream, desk: ClientDesk
     ) -> ClientSession {
-        for session in lingering where session.orphanedPlans.isEmpty { recycle(session) }
-        lingering.removeAll { $0.orphanedPlans.isEmpty }
+        for session in lingering where !session.hasOrphans { recycle(session) }
+        lingering.removeAll { !$0.hasOrphans }
         let index = free.popLast() ?? sessions.count
         if index == sessions.count {
             sessions.append(nil)
@@ -38,7 +38,7 @@ struct SessionTable {
         invariant(sessions[session.index] === session, "a session left its table twice")
         sessions[session.index] = nil
         count -= 1
-        if session.orphanedPlans.isEmpty { recycle(session) } else { lingering.append(session) }
+        if !session.hasOrphans { recycle(session) } else { lingering.append(session) }
     }
 
     private mutating func recycle(_ session: ClientSession) {
@@ -83,6 +83,8 @@ struct SessionTable {
 
     /// Whether somebody goes on in another pass, however little happens until then.
     var hasMore: Bool { dirty.hasMore }
+    /// Whether some have got replies since the last flush.
+    var hasOutput: Bool { !dirty.sessions.isEmpty }
 
     /// Writes what this pass has answered, one system call a session.
     ///
@@ -114,7 +116,7 @@ struct SessionTable {
 
 /// The sessions that have output at the end of this pass, or stopped half way in their input.
 final class DirtySessions {
-    private var sessions: [ClientSession] = []
+    fileprivate private(set) var sessions: [ClientSession] = []
     /// Those that go on at the end of a pass, once others have been read from.
     private var later: [ClientSession] = []
 

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletInjection
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// The commands of a `MULTI` block as a transaction, and the steps around it.
 ///
@@ -13,9 +14,9 @@ struct AtomicBlock {
     struct Part {
         var places: [Int] = []
         var items: [CommandList.Item] = []
-        /// Each takes the place of the item at its index when the transaction starts.
-        var scripts: [(index: Int, call: ScriptCall)] = []
-        var keys: Set<TransactionKey> = []
+        var hasScripts = false
+        /// May repeat some.
+        var keys: [ObjectKey] = []
         var mayWrite = false
         var watches: [(key: TransactionKey, version: Int64)] = []
         /// The `CONSISTENCY` settings of its commands. It runs at the highest of them.
@@ -57,7 +58,7 @@ struct AtomicBlock {
         self.mayRunUnprotected = mayRunUnprotected
         listings = DeferredListings(commandCount: commands.count)
         keys = Set(block.watches.map(\.key))
-        (part.watches, part.keys) = (block.watches, keys)
+        (part.watches, part.keys) = (block.watches, block.watches.map(\.key.objectKey))
         for (place, database) in block.databases.enumerated() {
             guard add(place, in: database), keys.count <= keysMax else { return nil }
         }
@@ -109,11 +110,11 @@ struct AtomicBlock {
         if let script, script.source != .body { provideCode() }
         if hasTransaction { (isSplit, writesOutside) = (true, writesOutside || mayWrite) }
         if mayWrite { listings.probe(named, before: place, in: &part) }
-        if let script { part.scripts.append((part.items.count, script)) }
+        if let script { (item, part.hasScripts) = (.script(script), true) }
         if part.settings.last != setting { part.settings.append(setting) }
         part.places.append(place)
         part.items.append(item)
-        part.keys.formUnion(named)
+        part.keys += named.map(\.objectKey)
         part.mayWrite = part.mayWrite || mayWrite
         keys.formUnion(named)
         return true
@@ -159,7 +160,7 @@ struct AtomicBlock {
         guard !deferred.code.isEmpty else { return }
         // A script that is loaded for a discarded block does no harm.
         let onlyLoads = deferred.code.allSatisfy { commands[$0].id == .scriptLoad }
-        guard onlyLoads || part.watches.isEmpty && part.scripts.isEmpty else { return endPart() }
+        guard onlyLoads || part.watches.isEmpty && !part.hasScripts else { return endPart() }
         steps += deferred.code.map { .command($0) }
         deferred.places.removeAll(where: Set(deferred.code).contains)
         deferred.code = []

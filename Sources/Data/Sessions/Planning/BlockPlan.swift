@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// Decides how a `MULTI` block runs.
 ///
@@ -10,7 +11,7 @@ enum BlockPlan {
     /// With the guarantee of its keys' mode.
     case whole(TransactionScript)
     /// The caller counts that.
-    case inParts(TransactionScript, reason: String)
+    case inParts(TransactionScript, AtomicityFallback, reason: String)
     case refused(Reply)
 
     struct Input {
@@ -35,10 +36,28 @@ enum BlockPlan {
         }
     }
 
+    /// The whole plan of an unwatched block of single-key commands, without parsing them again. Nil
+    /// for any other block, and unless it is one transaction.
+    static func onlyPart(
+        of block: QueuedTransaction, in database: Database, _ planner: RequestPlanner
+    ) -> AtomicBlock.Part? {
+        guard let requests = block.requests, !block.isBroken,
+            requests.count <= planner.bulkBounds.keys, block.size <= planner.bulkBounds.bytes,
+            planner.strongestMode(of: requests.lazy.map { TransactionKey($0.key, in: database) })
+                != .available
+        else { return nil }
+        var part = AtomicBlock.Part(mayWrite: block.hasWrites, mayRunUnprotected: true)
+        part.keys = requests.map { ObjectKey($0.key, in: database) }
+        part.items = requests.compactMap {
+            CommandRun(.key($0), named: "exec", in: database).map { .command($0) }
+        }
+        return part.items.count == requests.count ? part : nil
+    }
+
     init(_ block: Input, _ planner: RequestPlanner) {
         let watchMode = planner.strongestMode(of: block.watches.map(\.key))
-        let mode = planner.strongestMode(
-            of: zip(block.commands, block.databases).lazy.flatMap { $0.keys(in: $1) })
+        let keys = zip(block.commands, block.databases).lazy.flatMap { $0.keys(in: $1) }
+        let mode = planner.strongestMode(of: keys)
         let isLinearizable = mode == .linearizable || watchMode == .linearizable
         let isWatched = watchMode != .available
         let slots = block.watches.map { key, _ in
@@ -51,8 +70,8 @@ enum BlockPlan {
             self = .whole(TransactionScript(block.commands, watched: slots))
             return
         }
-        let bounds: RequestPlanner.Bounds =
-            isLinearizable || isWatched ? .extended : planner.usualBounds
+        let isStrict = planner.hasStrictKey(among: keys)
+        let bounds = isLinearizable || isWatched || isStrict ? planner.bounds : planner.bulkBounds
         let fits = block.size <= bounds.bytes && block.commands.count <= bounds.commands
         var atomic =
             fits
@@ -73,11 +92,18 @@ enum BlockPlan {
                 ? "it exceeds \(bounds.keys) keys, \(bounds.commands) commands or "
                     + "\(bounds.bytes) bytes"
                 : "it uses keys after a flush, or code after changing it"
-        if isLinearizable || isWatched && (atomic?.writesOutside ?? script.writesUnguarded(block)) {
-            let subject = isLinearizable ? "on linearizable keys" : "after WATCH"
+        if isLinearizable || isStrict
+            || isWatched && (atomic?.writesOutside ?? script.writesUnguarded(block))
+        {
+            let subject =
+                isLinearizable
+                ? "on linearizable keys" : isStrict ? "on strict keys" : "after WATCH"
             self = .refused(.error("EXECABORT a block \(subject) must be atomic, but \(reason)"))
         } else {
-            self = .inParts(script, reason: reason)
+            self = .inParts(
+                script,
+                atomic == nil && !block.commands.contains(where: \.isCausal)
+                    ? .tooLarge : .splitBlock, reason: reason)
         }
     }
 }

@@ -1,48 +1,31 @@
 internal import MartletAccessControl
 internal import MartletCommands
-internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
-/// Starts multi-key commands as the `RequestPlanner` decides.
+/// Starts multi-key commands as the `RequestPlanner` decides, and keeps transactions in their place
+/// among the connection's commands.
 extension ClientSession {
-    /// The skew between members' clocks that an optimistic read allows for.
-    private static let skewMsMax: UInt64 = 250
-    private static let leaseMsMin = 3000
-
-    var planner: RequestPlanner {
-        let (topology, setting) = (host.topology, desk.configuration.consistencyMode)
-        return RequestPlanner(
-            hasLinearizableKeys: topology.linearizable.isUsed,
-            bulkKeysMax: desk.configuration.bulkKeysMax
-        ) {
-            topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
-        }
-    }
-
-    /// - Parameter runningMs: how long the body may compute.
-    func transactionOptions(for keys: [TransactionKey], runningMs: Int = 0) -> Transaction.Options {
-        let timeoutMs = options.quorums.wanted.timeoutMs ?? desk.configuration.requestTimeoutMs
-        // A millisecond for the steps on each key.
-        let leaseMs = max(Self.leaseMsMin, 3 * timeoutMs, keys.count) + runningMs
-        var options = Transaction.Options(
-            id: desk.transactions.janitor.nextID(), leaseMs: UInt32(clamping: leaseMs), keys: keys)
-        options.mayUseReserve = host.topology.featureLevel >= .diskReserve
-        return options
-    }
-
     /// Starts a multi-key command that was parsed from `arguments`.
     func start(command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int) {
         var command = command
         command.select(options.database)
-        command.scopeToken(toUser: user.id, isClaimed: host.topology.featureLevel >= .userTokens)
+        // Of these, only `DCALL ONCE` cannot be a part of a transaction.
+        if !command.mayRunInTransaction {
+            command.scopeToken(toUser: user.id, isClaimed: desk.featureLevel >= .userTokens)
+        }
         schedule.longCommandStartNs = desk.loop.readMonotonicNs()
         let words = PendingReplies.Words.list(input.parser.shownWords())
         // In a `MULTI` block that is applied in parts, a blocking command tries its keys once.
         guard let wait = command.wait, transaction.execution == nil else {
-            return start(isolated(command, arguments, size: size), words, bytes: size)
+            let plan = desk.planner.plan(command, arguments, size: size, in: options.database)
+            guard case .transaction(let scope) = plan, command.mayRunInTransaction else {
+                return start(isolated(command, by: plan, size: size), words, bytes: size)
+            }
+            return start(makeTransaction(command, scope, size: size), words, bytes: size)
         }
         let progress = PendingReplies.PlanProgress(command)
         let sequence = pending.append(
@@ -54,25 +37,34 @@ extension ClientSession {
         waiting.begin()
     }
 
-    /// The plan that runs `command` with the guarantee of its keys' mode, or refuses it.
-    func isolated(_ command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int)
-        -> MultiKeyPlan
+    /// Runs `command` with the guarantee of its keys' mode, or refuses it.
+    func isolated(_ command: MultiKeyPlan, by plan: RequestPlanner.Plan, size: Int) -> MultiKeyPlan
     {
-        switch planner.plan(command, arguments, size: size, in: options.database) {
+        switch plan {
         case .direct: return command
         case .refused(let error): return MultiKeyPlan(replying: error)
         case .keyByKey:
-            noteNotAtomic("it is too large")
+            noteNotAtomic(.tooLarge)
             return command
+        // The token of `DCALL ONCE` is claimed outside the transaction.
         case .transaction(let scope):
-            var settings = transactionOptions(for: scope.keys)
-            (settings.mayWrite, settings.lockedKeysMax) = (scope.mayWrite, scope.lockedKeysMax)
-            settings.mayRunUnprotected = !scope.mustBeAtomic
-            if !scope.mayWrite {
-                settings.optimisticSinceMs = host.now.wallMs - min(host.now.wallMs, Self.skewMsMax)
+            return command.mapInner {
+                MultiKeyPlan(TransactionCall(makeTransaction($0, scope, size: size)))
             }
-            return command.inTransaction(named: scope.name, in: options.database, settings)
         }
+    }
+
+    private func makeTransaction(_ command: MultiKeyPlan, _ scope: RequestPlanner.Scope, size: Int)
+        -> Transaction
+    {
+        guard let body = CommandRun(.plan(command), named: scope.name, in: options.database) else {
+            fatalError("\(scope.name) cannot run in a transaction")
+        }
+        let result = Transaction(
+            body, keys: scope.keys.map(\.objectKey), mayWrite: scope.mayWrite, size: size,
+            consistency: command.consistency, for: self)
+        result.mayRunUnprotected = !scope.mustBeAtomic
+        return result
     }
 
     /// Starts a plan as the next command.
@@ -80,19 +72,93 @@ extension ClientSession {
         let progress = PendingReplies.PlanProgress(plan)
         let command = pending.append(
             .plan(progress), words, bytes: bytes, startedNs: desk.loop.now.monotonicNs)
+        guard transaction.inFlightCount == 0 else {
+            holdBack()
+            return whenFirst(command) { [self] in
+                if state.isGone {
+                    orphanedPlans.removeAll { $0 === progress }
+                } else {
+                    advance(progress, command, [])
+                }
+            }
+        }
         let runsAlone = plan.runsAlone
         advance(progress, command, [])
         if runsAlone || progress.hasUnbegun { holdBack() }
     }
 
-    func noteFinished(_ plan: MultiKeyPlan) {
-        guard let transaction = plan.transaction else { return }
-        if let aftermath = transaction.aftermath { desk.transactions.janitor.note(aftermath) }
-        if let reason = transaction.fallbackReason { noteNotAtomic(reason) }
+    /// Starts a transaction as the next command.
+    func start(_ new: Transaction, _ words: PendingReplies.Words, bytes: Int) {
+        guard !new.mayRunOptimistically else {
+            return start(MultiKeyPlan(TransactionCall(new)), words, bytes: bytes)
+        }
+        let mayStart = pending.isEmpty || transaction.inFlightCount > 0
+        let sequence = pending.append(
+            .waiting, words, bytes: bytes, startedNs: desk.loop.now.monotonicNs)
+        transaction.inFlightCount += 1
+        new.done = { [self, isScript = new.script != nil] reply in
+            transaction.inFlightCount -= 1
+            if state.isGone, !isScript { noteUnheard(reply) }
+            complete(sequence, reply)
+        }
+        guard !mayStart else { return desk.scheduler.submit(new, in: transaction.lane) }
+        holdBack()
+        whenFirst(sequence) { [self] in desk.scheduler.submit(new, in: transaction.lane) }
     }
 
-    func noteNotAtomic(_ reason: String) {
-        desk.statistics.nonAtomicCommands += 1
-        record(.notAtomic(reason: reason))
+    /// Takes the `.later` of a `TransactionCall`.
+    ///
+    /// - Parameter command: nil if the client has gone.
+    func submit(
+        _ call: TransactionCall, _ progress: PendingReplies.PlanProgress, _ command: UInt32?
+    ) {
+        whenFirst(command) { [self] in
+            let new = call.transaction()
+            new.done = { [self] reply in
+                if let command, !state.isGone {
+                    advance(progress, command, [reply])
+                } else {
+                    advanceOrphan(progress, [reply])
+                }
+            }
+            desk.scheduler.submit(new, in: TransactionLane())
+        }
+    }
+
+    // MARK: Order
+
+    /// A transaction's steps do not queue behind the connection's commands on the same keys.
+    private func whenFirst(_ sequence: UInt32?, start: @escaping () -> Void) {
+        guard let sequence, pending.oldestSequence != sequence else { return start() }
+        transaction.held.append((sequence, start))
+    }
+
+    func startHeldCommands() {
+        while let index = transaction.held.firstIndex(where: {
+            state.isGone || $0.sequence == pending.oldestSequence
+        }) {
+            transaction.held.remove(at: index).start()
+        }
+    }
+
+    var mayPipelineTransactions: Bool {
+        tracking == nil && transaction.execution == nil && !desk.isMonitored && !desk.pause.isOn
+            && options.replyMode == .on
+    }
+
+    /// Whether the parsed command can begin while transactions are in flight: it only queues, or
+    /// keeps its own place behind them.
+    func mayFollowTransactions(_ invocation: Invocation) -> Bool {
+        guard mayPipelineTransactions else { return false }
+        return switch invocation {
+        case .session(let id, _): id == .multi || id == .exec || id.runsScript
+        case .plan(let plan): plan.wait == nil
+        case .key, .failure: transaction.queued != nil
+        }
+    }
+
+    func noteNotAtomic(_ fallback: AtomicityFallback, reason: String? = nil) {
+        desk.statistics.fallbacks[fallback, default: 0] += 1
+        record(.notAtomic(reason: reason ?? fallback.reason))
     }
 }

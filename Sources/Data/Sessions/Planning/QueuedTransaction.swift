@@ -64,6 +64,8 @@ struct QueuedTransaction {
     }
 
     private(set) var commands: [Command] = []
+    /// The same as they were parsed, while they are few and each has a single key.
+    private(set) var requests: [KeyRequest]? = []
     private(set) var size = 0
     /// Bytes that the commands take.
     private(set) var memorySize = 0
@@ -72,7 +74,9 @@ struct QueuedTransaction {
     private(set) var hasWrites = false
 
     /// - Parameter sizeMax: bytes of all words together.
-    mutating func append(_ command: Command, sizeMax: Int) -> Reply {
+    mutating func append(_ command: Command, parsed invocation: Invocation? = nil, sizeMax: Int)
+        -> Reply
+    {
         let added = command.words.reduce(0) { $0 + $1.count }
         // Nothing of it will be carried out.
         guard !isBroken else { return .simple("QUEUED") }
@@ -85,6 +89,11 @@ struct QueuedTransaction {
         size += added
         memorySize += command.size
         commands.append(command)
+        if case .key(let request) = invocation, !isLarge, size <= TransactionGroup.bytesMax {
+            requests?.append(request)
+        } else {
+            requests = nil
+        }
         hasWrites = hasWrites || command.mayWrite
         return .simple("QUEUED")
     }

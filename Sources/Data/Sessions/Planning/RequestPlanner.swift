@@ -1,12 +1,14 @@
 internal import MartletCommands
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// Decides how a multi-key command is isolated from other clients.
 ///
 /// The default is a transaction. Each cheaper plan states why it gives the same guarantee.
-struct RequestPlanner {
+final class RequestPlanner {
     /// How a command runs.
     enum Plan: Sendable, Equatable {
         /// Its own requests give all that the mode of its keys promises.
@@ -24,18 +26,16 @@ struct RequestPlanner {
         let mayWrite: Bool
         /// Whether it fails rather than run key by key.
         let mustBeAtomic: Bool
-        /// See `Transaction.Options.lockedKeysMax`.
-        let lockedKeysMax: Int?
     }
 
     /// The size up to which a command or a `MULTI` block is a transaction.
     struct Bounds: Sendable {
-        /// Beyond these, bulk loads and reads of ordered keys run key by key.
-        static let usual = Bounds(
+        static let intents = Bounds(
+            keys: Transaction.keysMax, commands: QueuedTransaction.countMax, bytes: 256 << 20)
+        /// Below feature level 4, where a commit record holds all writes.
+        static let commitRecord = Bounds(keys: 16_384, commands: 32_768, bytes: 64 << 20)
+        static let bulkInCommitRecord = Bounds(
             keys: 1024, commands: 8192, bytes: TransactionStep.recordsSizeMax)
-        /// For linearizable keys, and for writes that depend on a read or on `WATCH`.
-        static let extended = Bounds(
-            keys: Transaction.keysMax, commands: 32_768, bytes: 64 << 20)
 
         var keys: Int
         /// A block's commands are parsed in one pass of the loop.
@@ -49,24 +49,51 @@ struct RequestPlanner {
     private static let singleStepWrites =
         blindWrites + ["lmpop", "zmpop", "xreadgroup"].map(CommandID.init(named:))
 
-    private(set) var usualBounds = Bounds.usual
+    let bounds: Bounds
+    /// For loads and reads of ordered keys, whose writes depend on no read.
+    private(set) var bulkBounds: Bounds
+    private let keyspaces: Keyspaces
     private let hasLinearizableKeys: Bool
     private let mode: (TransactionKey) -> ConsistencyMode
 
     init(
-        hasLinearizableKeys: Bool, bulkKeysMax: Int = Bounds.usual.keys,
+        hasLinearizableKeys: Bool, level: FeatureLevel = .highest,
+        keyspaces: Keyspaces = Keyspaces(), bulkKeysMax: Int? = nil,
         mode: @escaping (TransactionKey) -> ConsistencyMode
     ) {
-        usualBounds.keys = bulkKeysMax
+        (bounds, bulkBounds) =
+            level >= .intents ? (.intents, .intents) : (.commitRecord, .bulkInCommitRecord)
+        if let bulkKeysMax { bulkBounds.keys = bulkKeysMax }
+        self.keyspaces = keyspaces
         self.hasLinearizableKeys = hasLinearizableKeys
         self.mode = mode
+    }
+
+    convenience init(_ topology: Topology, _ settings: SessionSettings) {
+        let setting = settings.consistencyMode
+        self.init(
+            hasLinearizableKeys: topology.linearizable.isUsed, level: topology.featureLevel,
+            keyspaces: topology.keyspaces, bulkKeysMax: settings.bulkKeysMax
+        ) {
+            topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
+        }
+    }
+
+    func firstLinearizable(of keys: [ObjectKey]) -> ObjectKey? {
+        hasLinearizableKeys ? keys.first { mode(TransactionKey($0)) == .linearizable } : nil
+    }
+
+    func isStrict(_ key: [UInt8]) -> Bool { keyspaces.isStrict(key) }
+
+    func hasStrictKey(among keys: some Sequence<TransactionKey>) -> Bool {
+        !keyspaces.isEmpty && keys.contains { isStrict($0.bytes) }
     }
 
     /// The strongest mode among the keys. Beyond the largest transaction, keys are examined only if
     /// they can be linearizable.
     func strongestMode(of keys: some Sequence<TransactionKey>) -> ConsistencyMode {
         var strongest = ConsistencyMode.available
-        for key in keys.prefix(hasLinearizableKeys ? .max : Bounds.extended.keys) {
+        for key in keys.prefix(hasLinearizableKeys ? .max : self.bounds.keys) {
             switch mode(key) {
             case .linearizable: return .linearizable
             case .ordered where !hasLinearizableKeys: return .ordered
@@ -109,7 +136,7 @@ struct RequestPlanner {
         }
         let named = use.spec.keys.map { $0.indices(in: arguments, at: use.start) }.joined().lazy
             .map { TransactionKey(arguments.argument($0), in: database) }
-        var keys = Array(named.prefix(Bounds.extended.keys + 1))
+        var keys = Array(named.prefix(self.bounds.keys + 1))
         if let other = command.namedDatabase, let last = keys.last {
             keys = [keys[0], TransactionKey(last.bytes, in: other)]
         }
@@ -122,24 +149,25 @@ struct RequestPlanner {
             return .direct
         }
         let mode =
-            keys.count > Bounds.extended.keys ? strongestMode(of: named) : strongestMode(of: keys)
+            keys.count > self.bounds.keys ? strongestMode(of: named) : strongestMode(of: keys)
         guard mode != .available else { return .direct }
         let replacesSource =
             mayWrite && Self.replacesSource(use.spec, keys: named)
-        let mustBeAtomic = mode == .linearizable || replacesSource
-        let bounds: Bounds =
-            mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? .extended : usualBounds
+        let mustBeAtomic = mode == .linearizable || replacesSource || hasStrictKey(among: named)
+        let bounds = mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? bounds : bulkBounds
         guard keys.count <= bounds.keys, size <= bounds.bytes else {
             guard mustBeAtomic else { return .keyByKey }
-            let subject = replacesSource ? "that overwrites its source" : "on linearizable keys"
+            let subject =
+                replacesSource
+                ? "that overwrites its source"
+                : mode == .linearizable ? "on linearizable keys" : "on strict keys"
             let limit = "at most \(bounds.keys) keys and \(bounds.bytes) bytes"
             return .refused(.error("ERR a command \(subject) must be atomic, and takes \(limit)"))
         }
         return .transaction(
             Scope(
                 name: use.spec.name, keys: keys, mayWrite: mayWrite,
-                mustBeAtomic: mustBeAtomic,
-                lockedKeysMax: hasPatterns && !mustBeAtomic ? usualBounds.keys : nil))
+                mustBeAtomic: mustBeAtomic))
     }
 }
 

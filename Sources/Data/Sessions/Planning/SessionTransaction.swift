@@ -6,14 +6,24 @@ internal import MartletRESP
 struct SessionTransaction {
     /// What was said since `MULTI`.
     var queued: QueuedTransaction?
-    var watches: [(watch: SlotTransaction.Watch, database: Database)] = []
+    var watches: [(watch: SlotTransaction.Watch, database: Database)] = [] {
+        didSet { watchedBytes = watches.reduce(0) { $0 + $1.watch.key.count + 64 } }
+    }
+    private var watchedBytes = 0
     /// An `EXEC` or `WATCH` that goes on: it gets the replies.
     var execution: TransactionExecution?
+    let lane = TransactionLane()
+    /// The unanswered transactions of `lane`. While there are any, no other command is running.
+    var inFlightCount = 0
+    /// Commands that start when all before them are answered.
+    var held: [(sequence: UInt32, start: () -> Void)] = []
+    /// What its running scripts count towards `client-memory`.
+    var scriptBytes = 0
 
     /// Bytes of the commands that wait for `EXEC`, and of the replies that are gathered for it.
     var bytes: Int {
         (queued?.memorySize ?? 0) + (execution?.bytes ?? 0)
-            + watches.reduce(0) { $0 + $1.watch.key.count + 64 }
+            + watchedBytes + scriptBytes
     }
 
     /// Forgets what was queued and watched. What goes on does so.

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// An `EVAL`, `EVALSHA` or `FCALL`, or a read-only form of one.
 struct ScriptCall: Sendable {
@@ -36,7 +37,7 @@ struct ScriptCall: Sendable {
     var subject: [UInt8] { words[1] }
     var keys: [[UInt8]] { Array(words[3..<3 + keyCount]) }
     var arguments: [[UInt8]] { Array(words[(3 + keyCount)...]) }
-    var declaredKeys: [TransactionKey] { keys.map { TransactionKey($0, in: database) } }
+    var declaredKeys: [ObjectKey] { words[3..<3 + keyCount].map { ObjectKey($0, in: database) } }
 }
 
 /// Why a command about scripts or functions was refused.

@@ -186,8 +186,5 @@ public final class ScriptDesk {
 
     func secondPassed() {
         exchange.secondPassed()
-        guard !running.isEmpty else { return }
-        // A script that waits for something does not look at the clock by itself.
-        for session in desk.sessions.all + desk.sessions.lingering { session.script?.checkLimits() }
     }
 }

@@ -14,6 +14,10 @@ final class ScriptTransaction {
     /// What a buffered message takes beyond its bytes.
     private static let messageOverhead = 128
 
+    /// Lua states up to this size are bounded by their number, and not charged to their clients.
+    private static let freeBytes = 256 << 10
+    static let clientGone = Reply.error("ERR the client has gone")
+
     let session: ClientSession
     let limitMs: Int
     /// Whether it waits for `ScriptDesk.admit`.
@@ -28,7 +32,12 @@ final class ScriptTransaction {
     private var messages: [ChannelMessage] = []
     private var messagesSize = 0
     /// The reply of the body, once it has asked to commit.
-    private var result: Reply?
+    var result: Reply?
+    /// Whether it has waited for something other than keys. It may not see its group's writes
+    /// there.
+    private(set) var hasWaited = false
+    private var extensionNs: UInt64 = 0
+    private var chargedBytes = 0
     /// Whether the next `.later` waits for `wake` instead of the next pass, and how it resumes.
     private var isSuspended = false
     private var resume: (() -> Void)?
@@ -49,50 +58,32 @@ final class ScriptTransaction {
     ///
     /// - Parameter program: nil to look for the code when the script's turn comes.
     func body(for call: ScriptCall, _ program: ScriptDesk.Program? = nil) -> any TransactionBody {
-        ScriptBody(owner: session.desk.loop.confine(self), call: call, program: program)
-    }
-
-    /// The plan that runs `body`, whose scripts are from `body(for:)`.
-    func plan(
-        _ body: any TransactionBody, keys: [TransactionKey], mayWrite: Bool,
-        consistency: ConsistencyOverride? = nil
-    ) -> MultiKeyPlan {
-        var options = session.transactionOptions(for: keys, runningMs: limitMs)
-        (options.mayWrite, options.consistency) = (mayWrite, consistency)
-        let whole = WholeBody(owner: session.desk.loop.confine(self), inner: body)
-        return MultiKeyPlan(transaction: whole, options)
+        ScriptBody(owner: self, call: call, program: program)
     }
 
     private struct ScriptBody: TransactionBody {
-        let owner: @Sendable () -> ScriptTransaction
+        let owner: ScriptTransaction
         let call: ScriptCall
         let program: ScriptDesk.Program?
 
         func advance(_ replies: [Reply]) -> TransactionBodyStep {
-            owner().advance(call, program, replies)
+            owner.advance(call, program, replies)
         }
 
-        /// `WholeBody` drops the run.
+        /// `reset` drops the run.
         func restart() {}
     }
 
-    /// Reports restarts and the end to the transaction; a script in a block sees neither.
-    private struct WholeBody: TransactionBody {
-        let owner: @Sendable () -> ScriptTransaction
-        var inner: any TransactionBody
+    func noteWrites() { hasEffects = true }
 
-        mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
-            let step = inner.advance(replies)
-            if case .finished(let reply) = step { owner().result = reply }
-            return step
-        }
+    /// The time that a script spends on getting locks does not count towards its limit.
+    func extendLimit(ns: UInt64) { extensionNs += ns }
 
-        mutating func restart() {
-            inner.restart()
-            owner().reset()
-        }
-
-        func noteWrites() { owner().hasEffects = true }
+    func chargeMemory() {
+        let bytes = max(0, footprint - Self.freeBytes)
+        guard bytes != chargedBytes else { return }
+        session.transaction.scriptBytes += bytes - exchange(&chargedBytes, with: bytes)
+        if !session.state.isGone { session.updateMemoryUsage() }
     }
 
     private func advance(_ call: ScriptCall, _ program: ScriptDesk.Program?, _ replies: [Reply])
@@ -117,15 +108,17 @@ final class ScriptTransaction {
         scripts.release(self)
     }
 
-    private func reset() {
+    func reset() {
         dropRun()
         (startedNs, messages, messagesSize, result, hasEffects) = (nil, [], 0, nil, false)
+        extensionNs = 0
+        chargeMemory()
     }
 
     // MARK: Waiting and aborting
 
     /// Has the body's next `.later` wait for `wake`.
-    func suspend() { isSuspended = true }
+    func suspend() { (isSuspended, hasWaited) = (true, true) }
 
     func wake() {
         isSuspended = false
@@ -135,9 +128,8 @@ final class ScriptTransaction {
     /// See `ClientDesk.discardAll`.
     func discard() { resume = nil }
 
-    /// Takes the plan's `.later`.
-    func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
-        let goOn = { [session] in session.desk.longCommands.rest(session, progress, command) }
+    /// Takes the body's `.later`.
+    func whenAwake(_ goOn: @escaping () -> Void) {
         if isSuspended { resume = goOn } else { goOn() }
     }
 
@@ -148,8 +140,8 @@ final class ScriptTransaction {
     }
 
     func checkLimits() {
-        guard !session.state.isGone else { return abort(.error("ERR the client has gone")) }
-        guard elapsedNs > UInt64(limitMs) * 1_000_000 else { return }
+        guard !session.state.isGone else { return abort(Self.clientGone) }
+        guard elapsedNs > UInt64(limitMs) * 1_000_000 + extensionNs else { return }
         guard !isInLine else {
             return abort(.error("OVERLOADED", .notDone, "too many scripts are running"))
         }
@@ -166,10 +158,11 @@ final class ScriptTransaction {
         return messagesSize <= session.desk.configuration.scriptMemoryBytesMax
     }
 
-    /// Takes the plan's reply. Calls `done` once the messages of a commit are published.
+    /// Takes the transaction's reply. Calls `done` once the messages of a commit are published.
     func finish(_ reply: Reply, done: @escaping () -> Void) {
         dropRun()
-        session.script = nil
+        messagesSize = 0
+        chargeMemory()
         // An error is the script's own, or says that the commit has failed.
         guard !messages.isEmpty, let result, !reply.isError || reply == result else {
             return done()

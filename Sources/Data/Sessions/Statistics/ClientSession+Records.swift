@@ -19,7 +19,12 @@ extension ClientSession {
     }
 
     func noteSlow(_ words: PendingReplies.Words, of command: CommandID?, _ durationNs: UInt64) {
-        guard desk.slowlogBudget > 0, let words = Slowlog.words(words, of: command) else { return }
+        if case .block(let commands) = words {
+            for command in commands { noteSlow(.list(command.words), of: command.id, durationNs) }
+        }
+        guard command != .exec, desk.slowlogBudget > 0,
+            let words = Slowlog.words(words, of: command)
+        else { return }
         desk.noteSlow(words, durationNs, of: info, user: user.id)
     }
 }

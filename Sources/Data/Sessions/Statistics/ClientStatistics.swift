@@ -7,7 +7,10 @@ public final class ClientStatistics {
     public var mailboxRefusals: UInt64 = 0
     public var inputBytes: UInt64 = 0
     public var outputBytes: UInt64 = 0
-    public var nonAtomicCommands: UInt64 = 0
+    public var fallbacks: [AtomicityFallback: UInt64] = [:]
+    /// Transactions that have begun to commit, and the groups that they were in.
+    public var transactions: UInt64 = 0
+    public var transactionGroups: UInt64 = 0
     /// Commands answered in the last whole second.
     public private(set) var commandsPerSecond: UInt64 = 0
     private var commandsBefore: UInt64 = 0

@@ -65,7 +65,7 @@ extension Slowlog {
     /// The words as the client has sent them, or as good as that; nil for what is never shown.
     static func words(_ words: PendingReplies.Words, of command: CommandID?) -> [[UInt8]]? {
         switch words {
-        case .none: nil
+        case .none, .block: nil
         case .request(let request):
             cut(request.arguments).map(shown)
         case .list(let list):

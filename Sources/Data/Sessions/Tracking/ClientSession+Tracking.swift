@@ -81,7 +81,9 @@ extension ClientSession {
                 let first = tracking.firstSequence
                 isOwnWrite =
                     number.loop == desk.index && number.session == index
-                    && number.sequence &- first < pending.nextSequence &- first
+                    && (number.isBatched
+                        ? tracking.hasTransacted
+                        : number.sequence &- first < pending.nextSequence &- first)
             }
             if isOwnWrite, tracking.options.skipsOwnWrites { return }
             if prefixSize != nil, !user.mayRead(key) { return }

@@ -28,6 +28,8 @@ final class SessionTracking {
     var isMarked = false
     /// Earlier requests from this session's slot may be those of another client.
     let firstSequence: UInt32
+    /// Until then, the writes of transactions with its number are an earlier session's.
+    var hasTransacted = false
     private var held = FIFO<Held>()
     private var heldSize = 0
 

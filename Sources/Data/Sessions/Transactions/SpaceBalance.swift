@@ -11,14 +11,14 @@ struct SpaceBalance: Sendable {
     private static let allowance = 4096
 
     /// The latest growth of each key, in bytes. Looked up and never iterated.
-    private var growths: [TransactionKey: Int] = [:]
+    private var growths: [Int: Int] = [:]
     private var added = 0
     private var freed = 0
     private var needsReserve = false
 
     /// - Parameter report: the end of a `run` step's reply: the branch's growth so far, and 1 if
     ///   the step needed the reserve. Empty from an earlier release.
-    mutating func note(_ report: ArraySlice<Reply>, of key: TransactionKey) {
+    mutating func note(_ report: ArraySlice<Reply>, of key: Int) {
         guard case .integer(let bytes) = report.first else { return }
         let growth = Int(Int32(clamping: bytes))
         let earlier = growths.updateValue(growth, forKey: key) ?? 0

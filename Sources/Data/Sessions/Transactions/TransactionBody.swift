@@ -6,19 +6,19 @@ internal import MartletRESP
 ///
 /// Its requests see its own writes, and nobody else does until it has finished. It may be restarted
 /// at any step, so it must have no other effect before the transaction's reply.
-protocol TransactionBody: Sendable {
+protocol TransactionBody {
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     mutating func advance(_ replies: [Reply]) -> TransactionBodyStep
 
     /// Returns to the state before the first step.
     mutating func restart()
 
-    /// Called before `advance` once the transaction has changed a key.
-    func noteWrites()
+    /// Whether it is expected to make no requests after its latest ones. Only speed depends on it.
+    var isAtLastStep: Bool { get }
 }
 
 extension TransactionBody {
-    func noteWrites() {}
+    var isAtLastStep: Bool { false }
 }
 
 /// The next step of a `TransactionBody`.
@@ -36,7 +36,7 @@ enum TransactionBodyStep: Sendable {
 }
 
 /// Runs one command on keys as a part of a body.
-struct CommandRun: TransactionBody {
+struct CommandRun: TransactionBody, Sendable {
     private enum Form {
         case key(KeyRequest)
         case plan(MultiKeyPlan)
@@ -67,6 +67,8 @@ struct CommandRun: TransactionBody {
         return request
     }
 
+    var isAtLastStep: Bool { name == "mset" || name == "del" || name == "mget" }
+
     mutating func restart() { current = original }
 
     mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
@@ -95,27 +97,33 @@ struct CommandList: TransactionBody {
     /// A command or script, or the reply of one whose arguments are invalid.
     enum Item: Sendable {
         case command(CommandRun)
-        case script(any TransactionBody)
+        case script(ScriptCall)
         case failure(Reply)
     }
 
     /// Single-key commands that are started together.
-    private static let batchMax = 256
+    private static let batchMax = 512
 
     private let items: [Item]
     private let watches: [(key: TransactionKey, version: Int64)]
+    private let scripts: ScriptTransaction?
+    private(set) var isAtLastStep = false
     private var hasChecked = false
     private var replies: [Reply] = []
     private var repliesBytes = 0
     /// The multi-key command or script in progress.
     private var running: (any TransactionBody)?
 
-    init(_ items: [Item], watches: [(key: TransactionKey, version: Int64)]) {
+    init(
+        _ items: [Item], watches: [(key: TransactionKey, version: Int64)],
+        scripts: ScriptTransaction?
+    ) {
+        self.scripts = scripts
         self.items = items
         self.watches = watches
     }
 
-    mutating func restart() { self = CommandList(items, watches: watches) }
+    mutating func restart() { self = CommandList(items, watches: watches, scripts: scripts) }
 
     mutating func advance(_ new: [Reply]) -> TransactionBodyStep {
         var new = new
@@ -152,12 +160,13 @@ struct CommandList: TransactionBody {
             guard case .command(let run) = item, let request = run.request else { break }
             requests.append(request)
         }
+        isAtLastStep = replies.count + requests.count == items.count
         guard requests.isEmpty else { return .requests(requests, command: "exec") }
         switch items[replies.count] {
         case .command(let run): running = run
-        case .script(let script):
-            running = script
-            running?.restart()
+        case .script(let call):
+            guard let scripts else { fatalError("the block was not known to have scripts") }
+            running = scripts.body(for: call)
         case .failure(let reply): keep(reply)
         }
         return nil

@@ -1,27 +1,20 @@
 internal import MartletCommands
+internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
-/// Finishes the transactions that their drivers have left, and removes the records of finished
-/// ones.
-///
-/// Each event loop has one. It says which plans to run, as a client would, and takes their replies.
-struct TransactionJanitor: Sendable {
-    /// A plan in flight.
-    enum Job: Sendable, Equatable {
-        case recover(TransactionID)
-        case forget([TransactionID])
-        /// Finds the commit records of this node's earlier runs.
-        case sweep
-    }
-
-    private struct Recovery: Sendable {
+/// Finishes the transactions that their drivers have left, and removes the decisions of finished
+/// ones. Any node may recover a transaction, any number of times. Confined to its loop.
+final class TransactionJanitor {
+    private struct Recovery {
         let id: TransactionID
-        /// Whether this node is its driver. Then it tries until it succeeds, and forgets it
-        /// afterwards.
+        /// Whether this node is its driver and its commit record has all writes. The janitor then
+        /// tries until it succeeds, and forgets it afterwards.
         var isOwn: Bool
-        /// .max while its plan is in flight.
+        /// .max while its requests are in flight.
         var dueNs: UInt64 = 0
         var failures = 0
     }
@@ -32,49 +25,45 @@ struct TransactionJanitor: Sendable {
     private static let forgottenAtOnceMax = 1024
     /// Of another node's transaction. Its locks here go after that, unless they are linearizable.
     private static let failuresMax = 8
-    private static let forgetPauseNs: UInt64 = 100_000_000
+    private static let pauseNs: UInt64 = 100_000_000
+    /// How long a single node holds its clients back while it finishes its last run's transactions.
+    private static let sweepPauseMs: UInt64 = 3000
 
+    private unowned let desk: ClientDesk
     private var lastID: TransactionID
-    private let usesLogs: Bool
     private var recoveries: [Recovery] = []
     private var finished: [TransactionID] = []
     private var forgetDueNs: UInt64 = 0
     /// .max while the sweep is in flight, and nil after it.
     private var sweepDueNs: UInt64?
     private var sweepFailures: UInt64 = 0
-    private var random: SeededRandom
-    /// Whether transactions of earlier runs may be stored only in part.
-    private(set) var isSweeping: Bool
+    private var holdsClients = false
 
-    /// - Parameter run: different for each run of the node.
-    /// - Parameter sweeps: whether the last run may have stopped during a transaction.
-    /// - Parameter usesLogs: whether such a transaction may have been linearizable.
-    init(node: NodeNumber, run: UInt64, loop: Int, sweeps: Bool, usesLogs: Bool = false) {
-        self.usesLogs = usesLogs
-        random = SeededRandom(seed: run ^ UInt64(node.rawValue))
-        lastID = TransactionID(driver: node, run: run << 8 | UInt64(loop & 0xFF), serial: 0)
-        (isSweeping, sweepDueNs) = (sweeps, sweeps ? 0 : nil)
+    init(_ desk: ClientDesk, _ start: ClientDesk.ProcessStart) {
+        self.desk = desk
+        let run = start.at.wallMs &* 0x9E37_79B9_7F4A_7C15 ^ start.at.monotonicNs
+        lastID = TransactionID(
+            driver: desk.host.number, run: run << 8 | UInt64(desk.index & 0xFF), serial: 0)
+        // In a larger cluster the other replicas have kept the locks, and one sweep is enough.
+        let isAlone = desk.host.topology.activeMembers.count == 1
+        guard start.wasUnclean, desk.hasCollections, isAlone || desk.index == 0 else { return }
+        (sweepDueNs, holdsClients) = (0, isAlone)
+        if holdsClients { desk.pause(.all, ms: Self.sweepPauseMs) }
     }
 
     var isIdle: Bool { recoveries.isEmpty && finished.isEmpty && sweepDueNs == nil }
+    private var nowNs: UInt64 { desk.loop.now.monotonicNs }
 
-    /// The ID of a new transaction of this loop.
-    mutating func nextID() -> TransactionID {
-        lastID.serial += Transaction.attemptsMax
+    /// The ID of a new attempt of a transaction of this loop.
+    func nextID() -> TransactionID {
+        lastID.serial += 1
         return lastID
     }
 
-    mutating func note(_ aftermath: Transaction.Aftermath) {
-        switch aftermath {
-        case .forget(let id): if finished.count < Self.countMax { finished.append(id) }
-        case .recover(let id): recover(id, isOwn: true)
-        }
-    }
+    /// A quorum has stored each of its writes.
+    func forget(_ id: TransactionID) { if finished.count < Self.countMax { finished.append(id) } }
 
-    /// This loop has locks of the transaction: see `ShardEffect.recoverTransaction`.
-    mutating func recoverForLocks(_ id: TransactionID) { recover(id, isOwn: false) }
-
-    private mutating func recover(_ id: TransactionID, isOwn: Bool) {
+    func recover(_ id: TransactionID, isOwn: Bool = false) {
         if let index = recoveries.firstIndex(where: { $0.id == id }) {
             if isOwn { recoveries[index].isOwn = true }
         } else if recoveries.count < Self.countMax {
@@ -82,60 +71,99 @@ struct TransactionJanitor: Sendable {
         }
     }
 
-    /// The plans to start now. Call it regularly unless `isIdle`.
-    mutating func due(nowNs: UInt64) -> [(job: Job, plan: MultiKeyPlan)] {
-        var jobs: [(job: Job, plan: MultiKeyPlan)] = []
-        if let dueNs = sweepDueNs, dueNs <= nowNs {
-            sweepDueNs = .max
-            let lists = TransactionDecision.list(of: lastID.driver, usesLogs: usesLogs)
-            jobs.append((.sweep, MultiKeyPlan(Requests(lists))))
+    func ticked() {
+        if holdsClients, sweepDueNs == nil, !recoveries.contains(where: \.isOwn) {
+            holdsClients = false
+            desk.pause.end()
         }
-        var room = Self.runningMax - recoveries.count { $0.dueNs == .max }
-        for index in recoveries.indices where room > 0 && recoveries[index].dueNs <= nowNs {
-            let id = recoveries[index].id
-            (recoveries[index].dueNs, room) = (.max, room - 1)
-            jobs.append((.recover(id), MultiKeyPlan(TransactionRecovery(id: id))))
+        guard !isIdle else { return }
+        if sweepDueNs ?? .max <= nowNs { sweep() }
+        let room = Self.runningMax - recoveries.count { $0.dueNs == .max }
+        let due = recoveries.indices.filter { recoveries[$0].dueNs <= nowNs }.prefix(room)
+        for index in due { recoveries[index].dueNs = .max }
+        for id in due.map({ recoveries[$0].id }) { decide(id) }
+        if !finished.isEmpty, forgetDueNs <= nowNs || desk.isDraining && forgetDueNs < .max {
+            forgetSome()
         }
-        if !finished.isEmpty, forgetDueNs <= nowNs {
-            let ids = Array(finished.prefix(Self.forgottenAtOnceMax))
-            finished.removeFirst(ids.count)
-            forgetDueNs = .max
-            jobs.append((.forget(ids), MultiKeyPlan(Requests(TransactionDecision.forget(ids)))))
-        }
-        return jobs
     }
 
-    /// Takes a plan's reply. Returns the transaction whose locks can go now, if any.
-    mutating func finish(_ job: Job, _ reply: Reply, nowNs: UInt64) -> TransactionID? {
-        defer {
-            isSweeping = isSweeping && (sweepDueNs != nil || recoveries.contains(where: \.isOwn))
+    private func forgetSome() {
+        let ids = Array(finished.prefix(Self.forgottenAtOnceMax))
+        finished.removeFirst(ids.count)
+        forgetDueNs = .max
+        sendAll(TransactionDecision.forget(ids)) { [self] _, failed in
+            if !failed.isEmpty { for id in ids { forget(id) } }
+            let isBehind = finished.count >= Self.forgottenAtOnceMax && failed.isEmpty
+            forgetDueNs = isBehind ? nowNs : nowNs + Self.pauseNs * (failed.isEmpty ? 5 : 10)
         }
-        switch job {
-        case .sweep:
+    }
+
+    /// Finds the commit records that this node's earlier runs have stored below feature level 4.
+    private func sweep() {
+        sweepDueNs = .max
+        sendAll(
+            TransactionDecision.list(
+                of: lastID.driver, usesLogs: desk.host.topology.linearizable.isUsed)
+        ) { [self] lists, failed in
             // Nodes that have restarted together must not keep overloading each other in step.
             sweepFailures += 1
-            let spread = random.next() % min(sweepFailures, 16)
-            sweepDueNs = reply.isError ? nowNs + (1 + spread) * Self.forgetPauseNs : nil
-            guard case .array(let lists) = reply else { return nil }
+            sweepDueNs =
+                failed.isEmpty
+                ? nil : nowNs + (1 + desk.random.next() % min(sweepFailures, 16)) * Self.pauseNs
             for case .array(let fields) in lists {
                 for id in TransactionDecision.committed(in: fields)
-                where id.run >> 8 != lastID.run >> 8 {
-                    recover(id, isOwn: true)
-                }
+                where id.run >> 8 != lastID.run >> 8 { recover(id, isOwn: true) }
             }
-            return nil
-        case .forget(let ids):
-            if reply.isError { for id in ids { note(.forget(id)) } }
-            let isBehind = finished.count >= Self.forgottenAtOnceMax && !reply.isError
-            forgetDueNs = isBehind ? nowNs : nowNs + Self.forgetPauseNs * (reply.isError ? 10 : 1)
-            return nil
-        case .recover(let id): return finishRecovery(of: id, hasFailed: reply.isError, nowNs: nowNs)
         }
     }
 
-    private mutating func finishRecovery(of id: TransactionID, hasFailed: Bool, nowNs: UInt64)
-        -> TransactionID?
-    {
+    // MARK: Recovery
+
+    private func decide(_ id: TransactionID) {
+        desk.batches.send([TransactionDecision.propose(nil, for: id)]) { [self] replies in
+            guard case .bulk(let record) = replies[0],
+                let writes = try? TransactionDecision.writes(in: record)
+            else {
+                return endRecovery(of: id, hasFailed: replies[0].isError)
+            }
+            let commits = (writes + desk.host.intents(of: id)).map {
+                KeyRequest(
+                    key: $0.key.bytes,
+                    operation: .step(TransactionStep(id, .commit(record: $0.record))),
+                    database: $0.key.database)
+            }
+            store(commits, of: id, hasReadAll: false)
+        }
+    }
+
+    private func store(_ commits: [KeyRequest], of id: TransactionID, hasReadAll: Bool) {
+        sendAll(commits) { [self] _, failed in
+            guard !failed.isEmpty, failed.allSatisfy({ $0.error == TransactionStep.lost }) else {
+                return endRecovery(of: id, hasFailed: !failed.isEmpty)
+            }
+            // These records are patches whose coordinators lack what they build on. If that is
+            // still so after a read of all replicas, it was flushed, purged or lost, and no retry
+            // can store them.
+            guard !hasReadAll else { return endRecovery(of: id, hasFailed: false) }
+            var all = ConsistencyOverride()
+            (all.quorums.r, all.quorums.pr) = (.all, .all)
+            let rest = failed.map(\.request)
+            sendAll(
+                rest.map {
+                    KeyRequest(
+                        key: $0.key, operation: .version, consistency: all, database: $0.database)
+                }
+            ) { [self] _, unread in
+                if unread.isEmpty {
+                    store(rest, of: id, hasReadAll: true)
+                } else {
+                    endRecovery(of: id, hasFailed: true)
+                }
+            }
+        }
+    }
+
+    private func endRecovery(of id: TransactionID, hasFailed: Bool) {
         guard let index = recoveries.firstIndex(where: { $0.id == id }) else {
             fatalError("a recovery has ended twice")
         }
@@ -144,78 +172,29 @@ struct TransactionJanitor: Sendable {
         let mayGiveUp = !recovery.isOwn && !id.isLinearizable
         guard !hasFailed || mayGiveUp && recovery.failures > Self.failuresMax else {
             recoveries[index].dueNs = nowNs + 10_000_000 << min(recovery.failures, 7)
-            return nil
+            return
         }
         recoveries.remove(at: index)
-        if recovery.isOwn { note(.forget(id)) }
-        return id
-    }
-}
-
-/// Replies with the replies to its requests, or with the first error.
-///
-/// A shard that has no room for all of them refuses the same ones each time, so those are sent
-/// again for as long as some succeed.
-private struct Requests: MultiKeyCommand {
-    private(set) var pending: [KeyRequest]
-    /// In no particular order.
-    private var results: [Reply] = []
-
-    init(_ requests: [KeyRequest]) { pending = requests }
-
-    var handlesErrors: Bool { true }
-
-    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        if let first = replies.first {
-            guard !replies.allSatisfy(\.isError) else { return .finished(first) }
-            results += replies.filter { !$0.isError }
-            pending = zip(pending, replies).filter { $1.isError }.map(\.0)
-        }
-        return pending.isEmpty ? .finished(.array(results)) : .requests(pending)
-    }
-}
-
-/// Decides a transaction that its driver may have left, and stores its writes if it has committed.
-///
-/// Any node may run this, any number of times. It replies with an error if it must be run again.
-private struct TransactionRecovery: MultiKeyCommand {
-    let id: TransactionID
-    var commits: Requests?
-    /// Whether the reads of `gatherBases` are in flight, and whether they have been made.
-    var isGathering = false
-    var hasGathered = false
-
-    var handlesErrors: Bool { true }
-
-    mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        if exchange(&isGathering, with: false) {
-            return replies.first(where: \.isError).map { .finished($0) } ?? advance([])
-        }
-        if let commits, !replies.isEmpty, replies.allSatisfy({ $0 == TransactionStep.lost }) {
-            return hasGathered ? .finished(.ok) : gatherBases(of: commits.pending)
-        }
-        if let step = commits?.advance(replies) { return step }
-        guard let decision = replies.first else {
-            return .requests([TransactionDecision.propose(nil, for: id)])
-        }
-        guard case .bulk(let record) = decision,
-            let writes = try? TransactionDecision.writes(in: record)
-        else { return .finished(decision) }
-        commits = Requests(
-            writes.map { $0.key.request(TransactionStep(id, .commit(record: $0.record))) })
-        return advance([])
+        if recovery.isOwn { forget(id) }
+        desk.host.apply(.transactionRecovered(id, hasFailed ? .failed : .resolved))
     }
 
-    /// These records are patches whose coordinators lack what they build on. If that is still so
-    /// after a read of all replicas, it was flushed, purged or lost, and no retry can store them.
-    private mutating func gatherBases(of commits: [KeyRequest]) -> MultiKeyPlan.Step {
-        (isGathering, hasGathered) = (true, true)
-        var all = ConsistencyOverride()
-        (all.quorums.r, all.quorums.pr) = (.all, .all)
-        return .requests(
-            commits.map {
-                KeyRequest(
-                    key: $0.key, operation: .version, consistency: all, database: $0.database)
-            })
+    /// A shard that has no room for all requests refuses the same ones each time, so those are sent
+    /// again for as long as some succeed. `done` gets the results in no particular order.
+    private func sendAll(
+        _ requests: [KeyRequest], after results: [Reply] = [],
+        done:
+            @escaping (_ results: [Reply], _ failed: [(request: KeyRequest, error: Reply)]) -> Void
+    ) {
+        desk.batches.send(requests) { [self] replies in
+            let (failed, results) = (
+                zip(requests, replies).filter { $1.isError },
+                results + replies.filter { !$0.isError }
+            )
+            guard !failed.isEmpty, failed.count < requests.count else {
+                return done(results, failed)
+            }
+            sendAll(failed.map(\.0), after: results, done: done)
+        }
     }
 }

@@ -88,6 +88,16 @@ extension Object {
         return min(fieldsEndMs, deadlineMs ?? .max)
     }
 
+    func expiredFieldCount(nowMs: UInt64) -> Int {
+        collections?.table(.hash)?.index.count(upTo: nowMs) ?? 0
+    }
+
+    /// Whether the key or one of its fields has expired between these times.
+    public func hasExpired(afterMs: UInt64, untilMs: UInt64) -> Bool {
+        isExpired(nowMs: untilMs) && !isExpired(nowMs: afterMs)
+            || expiredFieldCount(nowMs: untilMs) != expiredFieldCount(nowMs: afterMs)
+    }
+
     // MARK: Writing
 
     mutating func edit(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {

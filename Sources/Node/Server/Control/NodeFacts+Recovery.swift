@@ -92,6 +92,13 @@ extension NodeFacts {
             })
     }
 
+    /// Nil stands for a malformed record.
+    func intents() throws(StorageError) -> [IntentRecord?] {
+        try records(in: .meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd).map {
+            IntentRecord(Record(key: $0.key, value: $0.value))
+        }
+    }
+
     // MARK: UnverifiedPartitions
 
     /// Marks every partition as unverified.

@@ -13,6 +13,8 @@ internal import MartletSettings
 extension Shard: ClientHost {
     var clockDefect: String? { dataPlane.clockJudgement.defect }
 
+    func intents(of id: TransactionID) -> [TransactionDecision.Write] { dataPlane.intents(of: id) }
+
     func submit(_ request: WaitRequest) {
         let target = services.shard(of: request.key.position)
         guard target != index else { return enqueue(.waitRequested(request)) }

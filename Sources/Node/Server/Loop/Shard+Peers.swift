@@ -42,6 +42,7 @@ extension Shard: PeerHost {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .intent(_, let key, _, _, _),
             .cellsWanted(_, let key, _):
             position = Position(rawValue: key.position)
         case .wait(let message): position = Position(rawValue: message.key.position)

@@ -86,7 +86,8 @@ final class Shard {
     init(
         index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
         topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
-        trees: FoundTrees, logs: LogRecords, gaps: [PartitionName], holdsWrites: Bool
+        trees: FoundTrees, logs: LogRecords, intents: [IntentRecord], gaps: [PartitionName],
+        holdsWrites: Bool
     ) {
         self.index = index
         self.loop = loop
@@ -104,6 +105,7 @@ final class Shard {
         apply(.hintsFound(hints))
         apply(.treesFound(trees))
         if !logs.isEmpty { apply(.logsFound(logs)) }
+        apply(.intentsFound(intents))
         apply(.unverifiedFound(gaps))
         if holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
@@ -131,6 +133,7 @@ final class Shard {
             .collectionLimitChanged(
                 sizeMax: configuration.collectionBytesMax, replySizeMax: configuration.replyBytesMax
             ))
+        apply(.requestTimeoutChanged(ms: UInt32(clamping: configuration.requestTimeoutMs)))
         control?.configure(configuration)
         apply(
             .hintLimitsChanged(
@@ -389,6 +392,8 @@ final class Shard {
 
     /// Commits the pass's stores and writes what waited for that.
     private func endPass() {
+        drainIntake()
+        clients.startTransactions()
         drainIntake()
         submitLoads()
         commit()

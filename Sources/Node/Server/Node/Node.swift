@@ -195,6 +195,7 @@ public final class Node {
         let trees: FoundTrees
         let gaps: [PartitionName]
         let foundLogs: LogRecords?
+        let foundIntents: [IntentRecord?]
         let promise: Preparation?
         let stampsUsedMs: UInt64
         let split = configuration.memorySplit
@@ -202,6 +203,7 @@ public final class Node {
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
             (stampsUsedMs, foundLogs) = (try facts.stampsUsedMs(), try facts.logs())
+            foundIntents = try facts.intents()
             hints = try HintReading.accounts(in: storage, topology.partitioning)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
@@ -213,6 +215,11 @@ public final class Node {
             throw StartFailure(
                 "a record of a partition log is corrupt: restore the node from a backup"
             )
+        }
+        let intents = foundIntents.compactMap(\.self)
+        guard intents.count == foundIntents.count else {
+            throw StartFailure(
+                "a record of a transaction is corrupt: restore the node from a backup")
         }
         var settings = ShardSettings(
             node: number, acknowledgesDurable: configuration.walSync == .always,
@@ -246,7 +253,7 @@ public final class Node {
                         let shard = Shard(
                             index: index, loop: host.loop, services: services, number: number,
                             topology: topology, settings: settings, hints: own, trees: trees,
-                            logs: logs, gaps: ownGaps,
+                            logs: logs, intents: intents, gaps: ownGaps,
                             holdsWrites: promise?.isOpen(at: topology) ?? false)
                         if index == 0 {
                             shard.control = ControlShell(

@@ -125,7 +125,8 @@ final class StartingNode: AdminBackend {
     func runKeysCommand(_: [[UInt8]], as _: User) throws(AdminError) -> Reply { throw refusal }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
+        atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }

@@ -25,9 +25,10 @@ extension NodeAdmin {
     func keyspaces() throws(AdminError) -> KeyspaceReport { report }
 
     func setKeyspace(
-        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?
+        prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
+        atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport {
-        try change(.setKeyspace(prefix: prefix, quorums, n: n, mode: mode))
+        try change(.setKeyspace(prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity))
     }
 
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

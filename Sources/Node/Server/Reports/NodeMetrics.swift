@@ -122,7 +122,24 @@ struct NodeMetrics {
             .total(
                 "martlet_non_atomic_commands_total",
                 "Multi-key commands and MULTI blocks on ordered keys that ran in parts.",
-                total.nonAtomicCommands),
+                total.fallbacks.values.reduce(0, +)),
+            Metric(
+                "martlet_atomicity_fallbacks_total", .counter,
+                "Times that a request on ordered keys continued without atomicity.",
+                AtomicityFallback.allCases.map {
+                    MetricSample(Double(total.fallbacks[$0] ?? 0), ["reason": $0.rawValue])
+                }
+                    + [MetricSample(Double(total.engine.bypassedIntents), ["reason": "in_doubt"])]),
+            .total(
+                "martlet_transactions_total", "Transactions that reached their commit.",
+                total.transactions),
+            .total(
+                "martlet_transaction_groups_total", "Groups in which transactions were committed.",
+                total.transactionGroups),
+            .gauge(
+                "martlet_transactions_in_doubt",
+                "Transactions whose prepared writes wait here for the decision.",
+                Double(total.inDoubtCount)),
             .total(
                 "martlet_client_connections_total", "Client connections accepted.",
                 clients.receivedCount),

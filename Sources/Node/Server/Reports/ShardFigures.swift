@@ -35,7 +35,10 @@ struct ShardFigures: Sendable {
     var idleLuaBytes = 0
     var scriptRuns: UInt64 = 0
     var scriptAborts: UInt64 = 0
-    var nonAtomicCommands: UInt64 = 0
+    var fallbacks: [AtomicityFallback: UInt64] = [:]
+    var transactions: UInt64 = 0
+    var transactionGroups: UInt64 = 0
+    var inDoubtCount = 0
     var keys = KeyCount.none
     /// Members that this loop is connected to.
     var peersConnected = 0
@@ -71,7 +74,10 @@ struct ShardFigures: Sendable {
         (runningScripts, scriptBytes) = (scripts.runningCount, scripts.footprint)
         idleLuaBytes = shard.lua.idleFootprint
         (scriptRuns, scriptAborts) = (scripts.runCount, scripts.abortCount)
-        nonAtomicCommands = shard.clients.statistics.nonAtomicCommands
+        fallbacks = shard.clients.statistics.fallbacks
+        transactions = shard.clients.statistics.transactions
+        transactionGroups = shard.clients.statistics.transactionGroups
+        inDoubtCount = shard.dataPlane.inDoubtCount
         keys = shard.keyCount
         consensus = shard.control?.consensus
         peersConnected = shard.topology.members.count { shard.peers.isReady($0.number) }
@@ -108,7 +114,10 @@ struct ShardFigures: Sendable {
         idleLuaBytes += other.idleLuaBytes
         scriptRuns += other.scriptRuns
         scriptAborts += other.scriptAborts
-        nonAtomicCommands += other.nonAtomicCommands
+        fallbacks.merge(other.fallbacks, uniquingKeysWith: +)
+        transactions += other.transactions
+        transactionGroups += other.transactionGroups
+        inDoubtCount += other.inDoubtCount
         subscribers += other.subscribers
         keys.add(other.keys)
         peersConnected = max(peersConnected, other.peersConnected)
@@ -145,7 +154,7 @@ extension ShardCounters {
             \.quorumFailures, \.mismatches, \.replicaWrites, \.replicaReads, \.siblingsMade,
             \.coverings, \.actorsPruned, \.repairs, \.backgroundRepairs, \.repairsFailed, \.hedges,
             \.hedgesWon, \.lockRounds, \.lockTimeouts, \.logElections, \.logWrites, \.branches,
-            \.recoveries,
+            \.recoveries, \.bypassedIntents,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

@@ -27,6 +27,9 @@ extension Subcommand {
             each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
             'keyspace list' shows until when.
 
+            atomicity says what a transaction on ordered keys does when it cannot be atomic:
+            available (the default) continues and counts it, and strict refuses it.
+
               martletctl keyspace set lock: mode=linearizable
               martletctl keyspace set metrics: mode=available
               martletctl keyspace set cache: n=2 r=1 w=1
@@ -57,7 +60,7 @@ extension Subcommand {
 
 private enum KeyspaceText {
     private static let quorums = ["r", "w", "pr", "pw", "dw"]
-    private static let names = quorums + ["n", "mode"]
+    private static let names = quorums + ["n", "mode", "atomicity"]
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
@@ -93,7 +96,8 @@ private enum KeyspaceText {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
             guard sides.count == 2, names.contains(String(sides[0])) else {
-                throw .usage("expected n=, r=, w=, pr=, pw=, dw= or mode=, not '\(word)'")
+                throw .usage(
+                    "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not '\(word)'")
             }
             guard !members.contains(where: { $0.name == sides[0] }) else {
                 throw .usage("'\(sides[0])' is given twice")

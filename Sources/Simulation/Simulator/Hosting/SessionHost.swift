@@ -147,6 +147,10 @@ final class SessionHost: ClientHost {
         cluster.observer?(.submitted(number))
     }
 
+    func intents(of id: TransactionID) -> [TransactionDecision.Write] {
+        state.plane.intents(of: id)
+    }
+
     func submit(_ request: WaitRequest) {
         let target = cluster.sharding(of: place.node).shard(of: request.key.position)
         guard target != place.shard else { return apply(.waitRequested(request)) }

@@ -30,10 +30,12 @@ final class SessionHarness: ClientHost {
     private let loop = StoppedLoop()
     private let services = SessionServices()
     private var clients: [Client] = []
-    private var requests: [Request] = []
+    private(set) var requests: [Request] = []
     /// What blocked clients have told the data plane.
     private(set) var waitRequests: [WaitRequest] = []
     var isStorageBehind = false
+    var storedIntents: [TransactionDecision.Write] = []
+    private(set) var events: [ShardEvent] = []
     private(set) lazy var desk = ClientDesk(
         index: 0, loop: loop, node: services, host: self,
         interpreter: ScriptEngine(), settings: SessionSettings(),
@@ -74,7 +76,7 @@ final class SessionHarness: ClientHost {
             Issue.record("a session's request does not name its client")
             return
         }
-        desk.sessions.complete(number, reply)
+        desk.complete(number, reply)
         settle()
     }
 
@@ -103,8 +105,7 @@ final class SessionHarness: ClientHost {
                 work(desk)
                 hasWorked = true
             }
-            desk.turns.endPass { _ in 0 }
-            desk.sessions.flush(desk.turns)
+            if desk.endPass(backlog: { _ in 0 }) { hasWorked = true }
             // A flush may resume reading, close a stream or post work.
             for client in clients where client.stream.poll(client.session) { hasWorked = true }
             hasWorked = hasWorked || desk.sessions.hasMore || services.hasPosted
@@ -127,8 +128,9 @@ final class SessionHarness: ClientHost {
     func canReach(_ node: NodeNumber) -> Bool { true }
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func submit(_ request: consuming Request) { requests.append(request) }
+    func intents(of id: TransactionID) -> [TransactionDecision.Write] { storedIntents }
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
-    func apply(_ event: consuming ShardEvent) {}
+    func apply(_ event: consuming ShardEvent) { events.append(event) }
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) { done(.unreadable) }
     func countHeld(_ done: @escaping (KeyCount) -> Void) { done(.none) }
     func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { false }

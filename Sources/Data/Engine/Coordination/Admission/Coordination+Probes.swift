@@ -38,7 +38,7 @@ extension Coordination {
             return .done
         }
         // A probe would take the dots that an open branch has reserved.
-        guard case .failed = state, branches[request.key] == nil, !isFull else {
+        guard case .failed = state, !branches.contains(request.key), !isFull else {
             return .wait(.retry)
         }
         var probe = command

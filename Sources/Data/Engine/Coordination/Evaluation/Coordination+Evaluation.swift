@@ -43,7 +43,9 @@ extension Coordination {
                 // Another replica may have space.
                 return refuse(command.request, reply, .diskFull, &context)
             }
-            if !recentClaims.isEmpty || keyLocks.claimCount > 0, isOverlapped(command.request) {
+            if command.request.stableSinceNs != 0,
+                !isStable(command.request, handle, &store, &context)
+            {
                 return respond(to: origin, TransactionStep.busy, &context)
             }
             context.counters.reads += 1

@@ -87,9 +87,13 @@ enum Evaluator {
                 } else {
                     makeInput(cached.object, &context)
                 }
-            input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
+            if !request.hasOwnClock {
+                input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
+            }
             let outcome = request.operation.evaluate(input)
-            guard let mutation = outcome.mutation else {
+            guard let mutation = outcome.mutation,
+                !request.operation.isRedundant(outcome.reply) || mayMissWrites(request, &context)
+            else {
                 return .reply(outcome.reply, isFound: input.exists)
             }
             if mutation.writesCollection, let refusal = refusalOfCollections(context) {
@@ -106,6 +110,14 @@ enum Evaluator {
             return .reply(CoordinationError.diskFull)
         }
         return evaluation
+    }
+
+    /// Whether another replica may have a write of the key that the command has not seen.
+    @inline(never)
+    private static func mayMissWrites(_ request: Request, _ context: inout ShardContext) -> Bool {
+        let replicas = context.routing.replicas(of: request.key)
+        return request.locking != .granted && (replicas.holders > 1 || !replicas.isHeldHere)
+            && !context.routing.access(to: request.key).isLogged
     }
 
     /// The current time for `operation`. A TTL must never read higher than it was set, so the
@@ -128,7 +140,8 @@ enum Evaluator {
             WatchVersion.of(
                 shown?.object ?? cached.object, flushStamp: context.routing.flushStamp.rawValue,
                 nowMs: context.now.wallMs,
-                tagsAbsent: context.routing.featureLevel >= .collections))
+                tagsAbsent: context.routing.featureLevel >= .collections,
+                isByValue: context.routing.featureLevel >= .intents))
     }
 
     /// Seconds since the last write on any node, or the last access that this cache entry has seen.

@@ -138,11 +138,14 @@ extension Coordination {
             forward.endsNs = endsNs
             return forward.wasLate
         }
+        let operation =
+            request.stableSinceNs == 0
+            ? request.operation : forwardedRead(request, to: node, context)
         let message = PeerMessage.forward(
             id: isSecondTry == true ? number | ForwardRequest.secondTry : number,
             consistency: consistency,
             arguments: KeyRequest(
-                key: request.key.bytes, operation: request.operation, database: request.key.database
+                key: request.key.bytes, operation: operation, database: request.key.database
             ).forwardedArguments)
         context.send(message, to: node, about: replicas)
         _ = forwarding.latencies.noteRequest(to: node, nowNs: nowNs)
@@ -204,7 +207,10 @@ extension Coordination {
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
             let mayRetry = (refusal == .late || refusal == .epoch) && !forward.wasLate
-            if mayRetry {
+            if refusal == .locked {
+                extendTimeouts(
+                    in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
+            } else if mayRetry {
                 forward.wasLate = true
             } else {
                 if let partition = loggedPartition(of: id, &context) {
@@ -218,6 +224,10 @@ extension Coordination {
         _ = forwarding.requests.update(number) { $0 = forward }
         // A hedged read is still in flight at another node.
         guard forward.last == nil else { return }
+        // With a new ID, a duplicate of this refusal cannot refuse the next attempt.
+        if refusal == .locked, let recalled = forwarding.requests.remove(number) {
+            queues.setForward(forwarding.requests.insert(recalled), of: id)
+        }
         queues[batchOf: lane].openPass = nil
         if forward.isLost {
             expireForward(id, &store, &context)

@@ -224,6 +224,14 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Step {
         guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
+        if command.request.stableSinceNs != 0, !isStable(command.request, handle, &store, &context)
+        {
+            respond(to: command.request.origin, TransactionStep.busy, &context)
+            return .done
+        }
+        if intents.doubtCount > 0, let step = awaitDecision(command.request, &context) {
+            return step
+        }
         if !failedWrites.isEmpty,
             let step = probeQuorum(before: command, handle, replicas, &store, &context)
         {

@@ -12,6 +12,7 @@ extension Coordination {
         let (lane, deadlineNs) = (queues[id].lane, queues[id].command.deadlineNs)
         let (wait, queue) = (queues[lane].wait, queues[lane].queue)
         if forwarding.isInFlight(queues[id].forward) { return expireForward(id, &store, &context) }
+        if outwaitTransaction(id, &store, &context) { return }
         guard deadlineNs <= context.now.monotonicNs, !outlivesTimeout(id, &store) else {
             queues.setTimer(of: id, atNs: deadlineNs)
             // The timer was set for the limit of held writes, or of a `SET`'s wait for a lock.
@@ -101,6 +102,11 @@ extension Coordination {
         case .forwardedBatch, .line(.ownWrite): rejectUnasked(command, mayHaveRun: false, &context)
         case .line(.retry) where awaitsProbe(request, &context):
             rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+        case .line(.retry) where intents.contains(request.key) || request.wasRefused:
+            rejectForQuorum(
+                request.origin,
+                .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
+                &context)
         case .line(.log), .line(.retry):
             rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
         case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)

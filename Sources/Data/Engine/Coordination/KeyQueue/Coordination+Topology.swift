@@ -122,7 +122,7 @@ extension Coordination {
         where isConcerned: (Position) -> Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        branches.shortenLeases(where: isConcerned, context.now)
+        branches.shortenLeases(where: { isConcerned($0.key.position) }, context.now)
         interruptReads(where: { isConcerned($0.key.position) }, &store, &context)
         interruptQueues(where: isConcerned, &store, &context)
         for write in writes.unanswered

@@ -146,7 +146,9 @@ struct KeyQueues: Sendable {
     mutating func add(
         _ command: consuming PendingCommand, to lane: LaneID, atFront: Bool = false
     ) -> EntryID {
-        let timerNs = command.deadlineNs
+        var timerNs = command.deadlineNs
+        // Its sender must hear in time if it waits for a transaction.
+        if case .peer = command.request.origin { timerNs -= (timerNs - command.arrivedNs) / 2 }
         count += 1
         bytes += command.request.operation.payloadSize
         firstTimerNs = min(firstTimerNs, timerNs)

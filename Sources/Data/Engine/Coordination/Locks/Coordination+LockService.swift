@@ -34,9 +34,13 @@ extension Coordination {
             check: check)
         // The arbiter may have failed after the request was sent.
         lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
-        guard keyLocks.admits(lock, on: key) else { return context.refuse(id, .locked, link) }
+        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
+            return context.refuse(id, .locked, link)
+        }
         guard keyLocks.add(lock, on: key) else { return }
-        if mode.claim != nil { notices.post(.claimArrived(key), &context) }
+        if mode.claim != nil, queues.queue(of: key) != nil {
+            notices.post(.claimArrived(key), &context)
+        }
         grantLocks(on: key, &store, &context)
     }
 
@@ -48,8 +52,13 @@ extension Coordination {
         // It has expired or was refused.
         guard let lock = keyLocks.remove(owner, from: key) else { return }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
-        if let claim = lock.claim { noteReleased(claim, on: key, &context) }
-        if lock.isExclusive { grantLocks(on: key, &store, &context) }
+        if let claim = lock.claim {
+            if !intents.isEmpty {
+                intents.doubt(claim.id, on: key, hasWaited: lock.isRecovering, &context)
+            }
+            noteClaimReleased(on: key, &context)
+        }
+        if lock.isExclusive, keyLocks.contains(key) { grantLocks(on: key, &store, &context) }
     }
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -23,13 +24,12 @@ struct HeldLocks: Sendable {
 /// The command always runs where it is coordinated. So when a replica fails, the round goes on
 /// without its lock, and no outcome is unknown.
 extension Coordination {
+
     /// The longest wait for a lock, and for one at a node that is suspect already.
     private static let lockWaitMsMax: UInt32 = 1000
-    private static let suspectWaitMs: UInt32 = 100
+    private static let suspectWaitNs: UInt64 = 100_000_000
     private static let lockWaitMsMin: UInt32 = 5
 
-    /// How long a command waits for replicas that its quorum does not need. The other half of its
-    /// timeout is for running without them.
     static func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
         UInt64(max(lockWaitMsMin, min(timeoutMs / 2, lockWaitMsMax))) * 1_000_000
     }
@@ -37,16 +37,32 @@ extension Coordination {
     /// Marks a command that needs its key's lock whatever other commands do.
     @inline(__always)
     static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
-        guard case .command = request.operation else { return }
+        if request.stableSinceNs != 0 { return requireMajorityIfStrict(&request, &context) }
         if let step = request.operation.transactionStep {
             request.usesReserve = step.usesReserve
             request.locking = if case .begin = step.kind { .claims } else { .exempt }
-            return
+            return requireMajorityIfStrict(&request, &context)
         }
         guard request.operation.kind == .readModifyWrite, request.operation.readsReplicas,
             context.isOrdered(request.key) || request.operation.alwaysLocks
         else { return }
         request.locking = .wanted
+    }
+
+    /// Transactions on strict keys must meet each other's locks, intents and writes.
+    @inline(never)
+    private static func requireMajorityIfStrict(
+        _ request: inout Request, _ context: inout ShardContext
+    ) {
+        guard context.routing.keyspaces.isStrict(request.key.bytes), request.key.database != .system
+        else { return }
+        let primaries = context.routing.replicas(of: request.key).primaries
+        var quorums = request.consistency.quorums
+        for name in [Quorums.Name.r, .pr, .w, .pw]
+        where 2 * (quorums[name]?.count(of: primaries) ?? 0) <= primaries {
+            quorums[name] = .quorum
+        }
+        request.consistency = request.consistency.replaced(by: quorums)
     }
 
     /// Whether the command is a plain `SET` that must wait for the lock, since somebody has it.
@@ -68,7 +84,7 @@ extension Coordination {
             request.consistency = request.consistency.withoutReadQuorum
         }
         let command = queues[id].command
-        let waitNs = Self.lockWaitNs(timeoutMs: command.request.consistency.timeoutMs)
+        let waitNs = context.lockWaitNs(timeoutMs: command.request.consistency.timeoutMs)
         queues.setTimer(of: id, atNs: min(command.deadlineNs, context.now.monotonicNs + waitNs))
     }
 
@@ -76,6 +92,14 @@ extension Coordination {
     mutating func waiveLock(for id: EntryID, _ context: inout ShardContext) -> Bool {
         let request = queues[id].command.request
         guard request.locking == .wanted, request.operation.kind == .blindWrite else {
+            return false
+        }
+        let waitedNs = context.now.monotonicNs - queues[id].command.arrivedNs
+        if case let waitNs = context.lockWaitNs(timeoutMs: request.consistency.timeoutMs),
+            waitedNs < waitNs
+        {
+            let command = queues[id].command
+            queues.setTimer(of: id, atNs: min(command.deadlineNs, command.arrivedNs + waitNs))
             return false
         }
         guard !meetsTransaction(request) else {
@@ -92,21 +116,24 @@ extension Coordination {
     /// Chooses where a round locks, and makes its quorum wait for those places.
     @inline(never)
     mutating func planLocks(
-        for request: Request, _ replicas: ReplicaSet, _ quorum: inout ReadQuorum,
+        for command: PendingCommand, _ replicas: ReplicaSet, _ quorum: inout ReadQuorum,
         _ context: inout ShardContext
     ) -> RoundLocks {
+        let request = command.request
         guard keptLocks[request.key] == nil || request.locking == .claims else {
             var locks = RoundLocks()
             locks.isLocking = true
             return locks
         }
-        var (places, timeoutMs) = (PlaceSet(), request.consistency.timeoutMs)
+        var (places, waitNs) = (
+            PlaceSet(), context.lockWaitNs(timeoutMs: request.consistency.timeoutMs)
+        )
         for place in 0..<replicas.holders {
             let node = replicas.nodes[place]
             if place != replicas.own {
                 guard context.routing.canReach(node), !stalledPeers.contains(node) else { continue }
                 if context.routing.isSuspect(node) {
-                    timeoutMs = min(timeoutMs, 2 * Self.suspectWaitMs)
+                    waitNs = min(waitNs, Self.suspectWaitNs)
                 }
                 if place < replicas.primaries { _ = quorum.askAlso(place) }
             }
@@ -114,11 +141,19 @@ extension Coordination {
         }
         quorum.hold()
         var locks = RoundLocks(at: places, of: replicas)
-        locks.untilNs = context.now.monotonicNs + Self.lockWaitNs(timeoutMs: timeoutMs)
+        locks.untilNs = context.now.monotonicNs + waitNs
         locks.mode = LockMode(
             isExclusive: false, locks.arbiterNodes(of: replicas), claim: request.claim)
         locks.followsTransaction =
             keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
+        // Nodes may disagree about the arbiter for long, and the key must stay writable.
+        if request.wasRefused, request.locking != .claims, !locks.followsTransaction,
+            context.routing.featureLevel >= .intents,
+            context.now.monotonicNs >= command.arrivedNs + waitNs / 2
+        {
+            context.counters.lockTimeouts += 1
+            locks.mode = .plain(isExclusive: false, Arbiters())
+        }
         return locks
     }
 
@@ -161,13 +196,19 @@ extension Coordination {
             let lock = KeyLocks.Lock(
                 owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
-            guard keyLocks.admits(lock, on: round.key) else {
+            guard keyLocks.admits(lock, on: round.key, at: context.routing.featureLevel) else {
                 notices.post(.ownLockRefused(round: id), &context)
                 continue
             }
             let isNew = keyLocks.add(lock, on: round.key)
             invariant(isNew, "a round has locked its key twice")
-            if mode.claim != nil { notices.post(.claimArrived(round.key), &context) }
+            if mode.claim != nil,
+                queues[round.queue].laneCount > 1
+                    || queues[round.queue].waiting.first.map({ queues[$0].commands.count > 1 })
+                        == true
+            {
+                notices.post(.claimArrived(round.key), &context)
+            }
             grantLocks(on: round.key, &store, &context)
         }
     }
@@ -237,7 +278,7 @@ extension Coordination {
         guard !result.lockedPlaces.isEmpty else { return }
         let key = queues[result.queue].key
         guard keptLocks.isEmpty || keptLocks[key]?.round != result.id,
-            branches.isEmpty || branches[key]?.locks.round != result.id
+            !branches.hasLocks(ofRound: result.id, on: key)
         else { return }
         release(result.heldLocks, on: key, &store, &context)
     }
@@ -285,5 +326,17 @@ extension Coordination {
 extension ReadRound.Result {
     var heldLocks: HeldLocks {
         HeldLocks(round: id, replicas: replicas, places: lockedPlaces)
+    }
+}
+
+extension ShardContext {
+    /// How long a command waits for replicas that its quorum does not need. The other half of its
+    /// timeout is for running without them.
+    ///
+    /// A client's shorter timeout does not shorten it: that would cost other clients their
+    /// isolation.
+    @inline(__always)
+    func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
+        Coordination.lockWaitNs(timeoutMs: max(timeoutMs, settings.requestTimeoutMs))
     }
 }

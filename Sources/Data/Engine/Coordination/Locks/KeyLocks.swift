@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRecords
 
@@ -12,7 +13,8 @@ internal import MartletRecords
 /// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
 /// its owner fails: the transaction may have committed, and is recovered first. It shares its
 /// key only with locks that have a common arbiter, which orders them. Others are refused, since
-/// waiting for them could deadlock. They meet if an arbiter has failed or returned.
+/// waiting for them could deadlock. They meet if an arbiter has failed or returned. From feature
+/// level 4 on that holds for all locks, so that a restart of the arbiter keeps them exclusive.
 struct KeyLocks: Sendable {
     /// A lock belongs to a read round.
     struct Owner: Equatable, Sendable {
@@ -40,17 +42,22 @@ struct KeyLocks: Sendable {
         /// Nil for a round of this shard.
         var check: Check?
         var isGranted = false
-        fileprivate var sequence: UInt64 = 0
+        /// Its round names no arbiter, since it has waited long enough for those with another.
+        let isImpatient: Bool
 
         init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
             self.owner = owner
+            isImpatient = mode.arbiters == Arbiters()
             (isExclusive, arbiters, claim) = (mode.isExclusive, mode.arbiters, mode.claim)
             self.expiresNs = expiresNs
             self.check = check
         }
 
-        fileprivate func conflicts(with other: Lock) -> Bool {
-            guard owner != other.owner, claim != nil || other.claim != nil else { return false }
+        fileprivate func conflicts(with other: Lock, ordersAll: Bool) -> Bool {
+            guard owner != other.owner,
+                claim != nil || other.claim != nil
+                    || ordersAll && !isImpatient && !other.isImpatient
+            else { return false }
             // Its coordinator checks this too, but knows only the locks since its own start.
             if isExclusive, claim?.mayWait == false, other.claim != nil,
                 other.claim?.id != claim?.id
@@ -65,9 +72,8 @@ struct KeyLocks: Sendable {
     /// The longest lease. It bounds how long a stalled coordinator delays others.
     private static let leaseMsMax: UInt32 = 2000
 
-    /// Each key's locks in order of arrival; never empty. Looked up, or iterated in sorted order.
-    private var locks: [ObjectKey: [Lock]] = [:]
-    private var lastSequence: UInt64 = 0
+    /// Each key's locks in order of arrival; never empty.
+    private var locks = KeyTable<InlineFirst<Lock>>()
     private(set) var count = 0
     private(set) var claimCount = 0
     /// No lock expires earlier.
@@ -76,64 +82,95 @@ struct KeyLocks: Sendable {
     @inline(__always) var isEmpty: Bool { count == 0 }
 
     @inline(__always)
-    func contains(_ key: ObjectKey) -> Bool { count > 0 && locks[key] != nil }
+    func contains(_ key: ObjectKey) -> Bool { count > 0 && locks.contains(key) }
 
     /// When the transactions that have or want the key must have ended; nil if there are none.
     @inline(never)
     func claimsEndNs(on key: ObjectKey, except id: TransactionID? = nil) -> UInt64? {
-        locks[key]?.lazy.filter { $0.claim != nil && $0.claim?.id != id }.map(\.expiresNs).max()
+        guard let index = locks.index(of: key) else { return nil }
+        var endNs: UInt64?
+        locks.values[index].forEach { lock in
+            if let claim = lock.claim, claim.id != id { endNs = max(endNs ?? 0, lock.expiresNs) }
+        }
+        return endNs
+    }
+
+    /// Whether the transaction has the key's lock, and nobody has begun to take it away.
+    func isHeld(by id: TransactionID, on key: ObjectKey) -> Bool {
+        locks.index(of: key).map {
+            locks.values[$0].contains { $0.claim?.id == id && $0.isGranted && !$0.isRecovering }
+        } ?? false
+    }
+
+    func contains(_ owner: Owner, on key: ObjectKey) -> Bool {
+        locks.index(of: key).map { locks.values[$0].contains { $0.owner == owner } } ?? false
     }
 
     @inline(__always)
-    func admits(_ lock: Lock, on key: ObjectKey) -> Bool {
-        guard claimCount > 0 || lock.claim != nil else { return true }
-        return locks[key]?.contains(where: lock.conflicts(with:)) != true
+    func admits(_ lock: Lock, on key: ObjectKey, at level: FeatureLevel) -> Bool {
+        guard let index = locks.index(of: key) else { return true }
+        return !locks.values[index].contains {
+            lock.conflicts(with: $0, ordersAll: level >= .intents)
+        }
     }
 
     /// The node has become unreachable, and may return without its locks.
     mutating func forget(arbiter node: NodeNumber) {
-        locks = locks.mapValues { all in
-            all.map { lock in
-                var lock = lock
-                lock.arbiters.removeAll { $0 == node }
-                return lock
-            }
-        }
+        updateAll { $0.arbiters.removeAll { $0 == node } }
     }
 
     /// Returns false for a duplicate.
     mutating func add(_ lock: Lock, on key: ObjectKey) -> Bool {
         invariant(!lock.isGranted, "a lock was granted before it was queued")
-        invariant(locks.isEmpty == (count == 0), "the lock count does not match the table")
+        guard !contains(lock.owner, on: key) else { return false }
+        append(lock, on: key)
+        return true
+    }
+
+    /// Adds the only lock of a key.
+    mutating func addGranted(_ lock: Lock, on key: ObjectKey) {
         var lock = lock
-        lastSequence += 1
-        lock.sequence = lastSequence
-        guard locks[key, default: []].appendIfNew(lock) else { return false }
+        lock.isGranted = true
+        append(lock, on: key)
+    }
+
+    private mutating func append(_ lock: Lock, on key: ObjectKey) {
+        invariant(locks.isEmpty == (count == 0), "the lock count does not match the table")
+        firstExpiryNs = min(isEmpty ? .max : firstExpiryNs, lock.expiresNs)
+        locks.values[locks.index(of: key) ?? locks.insert(InlineFirst(), for: key)].append(lock)
         count += 1
         if lock.claim != nil { claimCount += 1 }
-        firstExpiryNs = min(firstExpiryNs, lock.expiresNs)
-        return true
     }
 
     /// - Returns: nil if the lock has expired.
     mutating func remove(_ owner: Owner, from key: ObjectKey) -> Lock? {
-        guard var all = locks.removeValue(forKey: key) else { return nil }
-        defer { if !all.isEmpty { locks[key] = all } }
-        guard let index = all.firstIndex(where: { $0.owner == owner }) else { return nil }
+        guard let index = locks.index(of: key),
+            let place = locks.values[index].firstIndex(where: { $0.owner == owner })
+        else { return nil }
+        let lock =
+            locks.values[index].count == 1
+            ? locks.remove(at: index)[0] : locks.values[index].remove(at: place)
         count -= 1
-        if all[index].claim != nil { claimCount -= 1 }
+        if lock.claim != nil { claimCount -= 1 }
         invariant(0 <= claimCount && claimCount <= count, "a lock was released twice")
-        return all.remove(at: index)
+        return lock
     }
 
     /// Changes the key's locks in place.
     mutating func update(on key: ObjectKey, _ change: (inout Lock) -> Void) {
-        guard var all = locks.removeValue(forKey: key) else { return }
-        for index in all.indices {
-            change(&all[index])
-            firstExpiryNs = min(firstExpiryNs, all[index].expiresNs)
+        if let index = locks.index(of: key) { update(at: index, change) }
+    }
+
+    mutating func updateAll(_ change: (inout Lock) -> Void) {
+        firstExpiryNs = .max
+        for index in 0..<locks.count { update(at: index, change) }
+    }
+
+    private mutating func update(at index: Int, _ change: (inout Lock) -> Void) {
+        for place in locks.values[index].indices {
+            change(&locks.values[index][place])
+            firstExpiryNs = min(firstExpiryNs, locks.values[index][place].expiresNs)
         }
-        locks[key] = all
     }
 
     /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
@@ -150,7 +187,7 @@ struct KeyLocks: Sendable {
 
     /// Grants the key's locks that need not wait any longer, and returns them.
     mutating func grant(on key: ObjectKey) -> InlineFirst<Lock> {
-        locks[key]?.grant() ?? InlineFirst()
+        locks.index(of: key).map { locks.values[$0].grant() } ?? InlineFirst()
     }
 
     /// The locks that have expired. Scans the table only if one may have.
@@ -161,20 +198,12 @@ struct KeyLocks: Sendable {
         return all.filter { $0.lock.expiresNs <= nowNs }
     }
 
-    /// All locks, those of the key with the oldest one first.
     var all: [(key: ObjectKey, lock: Lock)] {
-        locks.sorted { $0.value[0].sequence < $1.value[0].sequence }
-            .flatMap { key, all in all.map { (key, $0) } }
+        zip(locks.keys, locks.values).flatMap { key, all in all.map { (key, $0) } }
     }
 }
 
-extension [KeyLocks.Lock] {
-    fileprivate mutating func appendIfNew(_ lock: KeyLocks.Lock) -> Bool {
-        guard !contains(where: { $0.owner == lock.owner }) else { return false }
-        append(lock)
-        return true
-    }
-
+extension InlineFirst<KeyLocks.Lock> {
     fileprivate mutating func grant() -> InlineFirst<KeyLocks.Lock> {
         var (granted, isTaken) = (InlineFirst<KeyLocks.Lock>(), false)
         for index in indices {

@@ -34,7 +34,7 @@ struct RoundLocks: Sendable {
     init(at places: PlaceSet, of replicas: ReplicaSet) {
         (isLocking, self.places, awaited) = (true, places, places)
         func arbiter(among set: PlaceSet) -> Int? {
-            (0..<replicas.holders).filter(set.intersection(places).contains)
+            (0..<replicas.holders).lazy.filter(set.intersection(places).contains)
                 .min { replicas.nodes[$0] < replicas.nodes[$1] }
         }
         guard let current = arbiter(among: PlaceSet(first: replicas.primaries)) else {

@@ -25,6 +25,8 @@ extension Branch {
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
         var (plain, needsReserve) = (request, false)
         plain.usesReserve = false
+        plain.hasOwnClock = hasWrites
+        if isComplete { plain.locking = .granted }
         var evaluation = Evaluator.evaluate(plain, onLarge: &staged.entry, as: nil, &context)
         if request.usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
             needsReserve = true
@@ -71,16 +73,16 @@ extension Branch {
     private mutating func charge(sent: Int, _ context: inout ShardContext) {
         chargedBytes += sent
         let extra = staged.entry.object.payloadSize - chargedBytes
-        guard extra >= RewriteBudget.countedSizeMin, staged.entry.object.cellCount == 0 else {
+        guard extra >= BranchBudget.countedSizeMin, staged.entry.object.cellCount == 0 else {
             return
         }
         chargedBytes += extra
-        context.rewrites.spend(extra, for: id, expiresNs: expiresNs, nowNs: context.now.monotonicNs)
+        context.branchBudget.noteRewrite(extra, by: id, nowNs: context.now.monotonicNs)
     }
 
     @inline(__always)
     private func refusalBySize(_ context: borrowing ShardContext) -> Reply? {
-        context.rewrites.refusal(of: id, valueSizeMax: context.settings.valueSizeMax)
+        context.branchBudget.refusal(of: id, valueSizeMax: context.settings.valueSizeMax)
     }
 
     /// After the decision it is too late to find that a key's write cannot reach its quorum.

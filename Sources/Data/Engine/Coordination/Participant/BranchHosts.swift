@@ -10,7 +10,7 @@ internal import MartletRecords
 /// Otherwise the branch would keep its locks for the whole lease.
 struct BranchHosts: Sendable {
     /// Only failures leave entries behind, and losing one only costs time.
-    private static let countMax = 1 << 16
+    private static let countMax = 1 << 18
 
     /// Looked up and never iterated.
     private var hosts: [ObjectKey: (id: TransactionID, node: NodeNumber)] = [:]
@@ -23,7 +23,7 @@ struct BranchHosts: Sendable {
 
     func host(for request: Request) -> NodeNumber? {
         if injected(.reroutesSteps) { return nil }
-        guard request.mayBeForwarded, let step = request.operation.transactionStep,
+        guard !hosts.isEmpty, request.mayBeForwarded, let step = request.operation.transactionStep,
             let host = hosts[request.key], host.id == step.id
         else { return nil }
         return host.node
@@ -40,7 +40,7 @@ struct BranchHosts: Sendable {
         case .release: forget(request)
         case .run:
             if reply.errorLine?.code == "DISKFULL" { fullUntilNs[node] = nowNs + Self.fullNs }
-        case .prepare: break
+        case .prepare, .commitTogether: break
         }
     }
 

@@ -1,82 +1,92 @@
-internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
 
 /// The keys that `Transaction`s hold through this shard, outside partition logs.
 ///
 /// Invariant: a key has at most one branch, and a prepared branch takes no further command.
 struct Branches: Sendable {
-    /// Looked up, or iterated in sorted order.
-    private var byKey: [ObjectKey: Branch] = [:]
+    private var table = KeyTable<Branch>()
     /// No lease ends earlier.
     private var firstExpiryNs = UInt64.max
     /// When each peer last became unreachable. Looked up and never iterated.
     var driversLostNs: [NodeNumber: UInt64] = [:]
 
-    @inline(__always) var isEmpty: Bool { byKey.isEmpty }
+    @inline(__always) var isEmpty: Bool { table.isEmpty }
+    var all: [Branch] { table.values }
 
-    var all: [Branch] { byKey.sorted { $0.value.locks.round < $1.value.locks.round }.map(\.value) }
+    /// An index is valid until a branch is removed.
+    subscript(at index: Int) -> Branch {
+        @inline(__always) get { table.values[index] }
+        @inline(__always) _modify { yield &table.values[index] }
+    }
+
+    func contains(_ key: ObjectKey) -> Bool { table.contains(key) }
+
+    /// Nil unless this transaction has the key's branch.
+    func index(of key: ObjectKey, _ id: TransactionID) -> Int? {
+        table.index(of: key).flatMap { table.values[$0].id == id ? $0 : nil }
+    }
+
+    func hasLocks(ofRound round: UInt64, on key: ObjectKey) -> Bool {
+        table.index(of: key).map { table.values[$0].locks.round } == round
+    }
 
     /// The branches whose leases have ended. Scans the table only if one may have.
     mutating func expired(nowNs: UInt64) -> [Branch] {
         guard firstExpiryNs <= nowNs else { return [] }
-        let all = all
-        firstExpiryNs = all.map(\.expiresNs).filter { $0 > nowNs }.min() ?? .max
+        firstExpiryNs = all.lazy.map(\.expiresNs).filter { $0 > nowNs }.min() ?? .max
         return all.filter { $0.expiresNs <= nowNs }
     }
-
-    subscript(key: ObjectKey) -> Branch? { byKey[key] }
 
     /// A driver that has restarted while its command waited would never end the branch.
     func isDriverPresent(_ driver: NodeNumber, since ns: UInt64, _ context: borrowing ShardContext)
         -> Bool
     {
-        guard ns >= driversLostNs[driver] ?? 0 else { return false }
         if driver == context.routing.node { return true }
+        guard ns >= driversLostNs[driver] ?? 0 else { return false }
         return context.routing.canReach(driver)
     }
 
-    mutating func add(_ branch: Branch) {
-        let former = byKey.updateValue(branch, forKey: branch.key)
-        invariant(former == nil, "a key has two branches")
-        firstExpiryNs = min(firstExpiryNs, branch.expiresNs)
+    mutating func add(_ branch: consuming Branch) {
+        let key = branch.key
+        invariant(!table.contains(key), "a key has two branches")
+        firstExpiryNs = min(isEmpty ? .max : firstExpiryNs, branch.expiresNs)
+        table.insert(branch, for: key)
     }
 
     mutating func remove(_ key: ObjectKey) -> Branch {
-        guard let branch = byKey.removeValue(forKey: key) else { fatalError("no branch is open") }
-        return branch
-    }
-
-    /// Runs a step, unless the branch is prepared or its key has changed in the store.
-    mutating func update(
-        _ key: ObjectKey, _ store: inout ReplicaStore,
-        _ body: (inout Branch, inout ReplicaStore) -> Reply
-    ) -> Reply {
-        var branch = remove(key)
-        defer { add(branch) }
-        guard !branch.isPrepared, store.isUndisturbed(branch.staged) else {
-            return TransactionStep.lost
-        }
-        return body(&branch, &store)
+        guard let index = table.index(of: key) else { fatalError("no branch is open") }
+        return table.remove(at: index)
     }
 
     mutating func beginRecovery(of key: ObjectKey, untilNs: UInt64) {
-        invariant(byKey[key]?.isPrepared != false, "only a prepared branch needs recovery")
-        byKey[key]?.isRecovering = true
-        byKey[key]?.expiresNs = untilNs
-        firstExpiryNs = min(firstExpiryNs, untilNs)
+        guard let index = table.index(of: key) else { return }
+        invariant(table.values[index].isPrepared, "only a prepared branch needs recovery")
+        table.values[index].isRecovering = true
+        endLease(at: index, ns: untilNs)
     }
 
-    /// A node that has ceased to be a primary refuses the commit, so its branch may never end.
-    mutating func shortenLeases(where isConcerned: (Position) -> Bool, _ now: Now) {
-        for branch in all where isConcerned(branch.key.position) { shortenLease(of: branch, now) }
+    /// A branch may never hear from its driver once its key has moved or its node stops.
+    mutating func shortenLeases(where isConcerned: (Branch) -> Bool, _ now: Now) {
+        for index in all.indices
+        where !table.values[index].isRecovering && isConcerned(table.values[index]) {
+            endLease(
+                at: index,
+                ns: min(table.values[index].expiresNs, now.monotonicNs + Branch.shortLeaseNs))
+        }
     }
 
-    mutating func shortenLease(of branch: Branch, _ now: Now) {
-        guard !branch.isRecovering else { return }
-        byKey[branch.key]?.expiresNs = min(branch.expiresNs, now.monotonicNs + Branch.shortLeaseNs)
-        firstExpiryNs = min(firstExpiryNs, now.monotonicNs + Branch.shortLeaseNs)
+    private mutating func endLease(at index: Int, ns: UInt64) {
+        table.values[index].expiresNs = ns
+        table.values[index].isRenewable = false
+        firstExpiryNs = min(firstExpiryNs, ns)
+    }
+
+    mutating func renewLeases(of id: TransactionID, untilNs: UInt64) {
+        for index in all.indices
+        where table.values[index].id == id && table.values[index].isRenewable {
+            table.values[index].expiresNs = max(table.values[index].expiresNs, untilNs)
+        }
     }
 }

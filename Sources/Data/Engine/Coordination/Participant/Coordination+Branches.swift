@@ -26,39 +26,62 @@ extension Coordination {
             let reachable =
                 replicas.primaries
                 - context.routing.unreachedPlaces(of: replicas).count(below: replicas.primaries)
+            let (size, isSpilled) = store.withEntry(handle) { (Int($0.size), $0.spill != nil) }
             if !replicas.isHeldHere
                 || reachable < request.consistency.bounded(by: replicas.primaries).r
             {
                 respond(to: request.origin, TransactionStep.unavailable, &context)
-            } else if !rejectIfBusy(request, &context) {
+            } else if !rejectIfBusy(request, &context),
+                admitValue(of: size, isSpilled: isSpilled, request, &context),
+                !beginAlone(command, handle, replicas, &store, &context)
+            {
                 return .read(handle, replicas)
             }
         case .commit(let record): commit(command, record, handle, replicas, &store, &context)
         case .release: respond(to: request.origin, .integer(0), &context)
-        case .run, .prepare: respond(to: request.origin, TransactionStep.lost, &context)
+        case .run, .prepare, .commitTogether:
+            respond(to: request.origin, TransactionStep.lost, &context)
         case nil: fatalError("the command is no step of a transaction")
         }
         return .done
     }
 
-    /// The round of a `begin` has its locks.
+    /// Returns false after refusing a `begin` whose transaction holds too much memory.
+    mutating func admitValue(
+        of size: Int, isSpilled: Bool, _ request: Request, _ context: inout ShardContext
+    ) -> Bool {
+        guard size >= BranchBudget.countedSizeMin, let id = request.claim?.id, id.usesIntents else {
+            return true
+        }
+        let limit = max(
+            BranchBudget.limit(valueSizeMax: context.settings.valueSizeMax),
+            context.settings.cacheBytesMax)
+        let isAdmitted = context.branchBudget.admit(
+            isSpilled ? min(size, BranchBudget.collectionSizeMax) : size, at: request.key.position,
+            for: id, limit: limit, nowNs: context.now.monotonicNs)
+        if !isAdmitted { respond(to: request.origin, TransactionStep.tooLarge, &context) }
+        return isAdmitted
+    }
+
+    /// A `begin` has its locks.
     mutating func beginBranch(
-        for command: PendingCommand, _ result: ReadRound.Result, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        for command: PendingCommand, _ handle: CacheHandle, _ locks: HeldLocks, isComplete: Bool,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let request = command.request
         guard let claim = request.claim else { fatalError("the command claims nothing") }
-        guard branches[request.key] == nil,
+        guard !branches.contains(request.key),
             branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
         else { return respond(to: request.origin, TransactionStep.lost, &context) }
         context.counters.branches += 1
-        let branch = Branch(
-            id: claim.id, locks: result.heldLocks, staged: store.beginStaging(result.handle),
-            nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
-            expiresNs: context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000)
-        branches.add(branch)
+        branches.add(
+            Branch(
+                id: claim.id, locks: locks, staged: store.beginStaging(handle),
+                nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
+                expiresNs: context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000,
+                isComplete: isComplete, wantsDurability: request.consistency.dw > 0))
         let hold = Hold(
-            batch: store.batch(of: result.handle), isDurable: context.settings.acknowledgesDurable)
+            batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
         respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)
     }
 
@@ -67,28 +90,35 @@ extension Coordination {
     mutating func takeStep(
         _ request: Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
-        guard let step = request.operation.transactionStep, branches[request.key]?.id == step.id
+        guard let step = request.operation.transactionStep,
+            let index = branches.index(of: request.key, step.id)
         else { return false }
-        let reply: Reply
         switch step.kind {
         case .begin, .commit: return false
+        case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)
         case .release(let mayCommit):
-            endBranch(of: request.key, mayCommit: mayCommit, &store, &context)
-            reply = .integer(1)
+            let branch = branches.remove(request.key)
+            if !mayCommit, branch.isPrepared, step.id.usesIntents {
+                withdrawIntent(of: branch, &context)
+            }
+            end(branch, mayCommit: mayCommit, &store, &context)
+            respond(to: request.origin, .integer(1), &context)
+        case _ where branches[at: index].isPrepared || !store.isUndisturbed(request.key):
+            respond(to: request.origin, TransactionStep.lost, &context)
         case .run(let operation, let command):
             var inner = request
             (inner.operation, inner.usesReserve) = (operation, step.usesReserve)
-            reply = branches.update(request.key, &store) { branch, store in
-                branch.run(inner, partOf: command, &context) {
-                    store.stage($0, in: &$1.staged, nowMs: $1.nowMs, &$2)
-                }
+            branches[at: index].setClock(step.nowMs)
+            let reply = branches[at: index].run(inner, partOf: command, &context) {
+                store.stage($0, in: &$1.staged, nowMs: $1.nowMs, &$2)
             }
+            respond(to: request.origin, reply, &context)
         case .prepare:
-            reply = branches.update(request.key, &store) { branch, _ in
-                branch.refusal(toPrepare: request, &context) ?? branch.prepare()
-            }
+            let reply =
+                branches[at: index].refusal(toPrepare: request, &context)
+                ?? branches[at: index].prepare()
+            storeIntent(of: index, reply, for: request, &context)
         }
-        respond(to: request.origin, reply, &context)
         return true
     }
 
@@ -99,35 +129,61 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let request = command.request
-        let branch = branches[request.key].flatMap {
-            $0.id == request.operation.transactionStep?.id ? $0 : nil
+        guard let id = request.operation.transactionStep?.id else {
+            fatalError("the command is no step")
         }
         guard replicas.isHeldHere else {
             return rejectForQuorum(request.origin, CoordinationError.needsPrimaryToCommit, &context)
         }
-        guard let (delta, record) = delta(of: branch, or: given, handle, &store, &context) else {
+        let index = branches.index(of: request.key, id)
+        let known =
+            if let index { branches[at: index].record } else {
+                given ?? intents.record(of: id, on: request.key)
+            }
+        guard known != nil || index != nil && store.isUndisturbed(request.key) else {
             return respond(to: request.origin, TransactionStep.lost, &context)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
-        let needs = branch?.needs ?? WriteNeeds(.growth, isPartial: ObjectPatch.isPatch(record))
-        let size = branch?.staged.base.payloadSize ?? store.withObject(handle) { $0.payloadSize }
+        let needs =
+            index.map { branches[at: $0].needs }
+            ?? WriteNeeds(.growth, isPartial: ObjectPatch.isPatch(known ?? []))
+        let size = store.withObject(handle) { $0.payloadSize }
         guard !rejectWrite(request, needs, size: size, replicas, unreached, &context) else {
             return
         }
-        store.snapshotBeforeChange(handle)
-        guard store.merge(delta, into: handle, .fetched, &context) == nil else {
-            return respond(to: request.origin, CoordinationError.notMerged, &context)
+
+        var record: [UInt8]
+        if let index, store.canCommit(branches[at: index].staged, to: handle, &context) {
+            record = store.commit(branches[at: index].staged, record: known, to: handle, &context)
+            record =
+                known
+                ?? (Object.isOutline(record: record.span)
+                    ? store.copy(of: handle).encoded() : record)
+        } else if let (delta, sent) = delta(
+            of: index.map { branches[at: $0] }, or: known, handle, &store, &context)
+        {
+            store.snapshotBeforeChange(handle)
+            guard store.merge(delta, into: handle, .fetched, &context) == nil else {
+                return respond(to: request.origin, CoordinationError.notMerged, &context)
+            }
+            record = sent
+        } else {
+            intents.noteMissingBase(of: id, on: request.key)
+            return respond(to: request.origin, TransactionStep.lost, &context)
         }
+        intents.remove(of: id, on: request.key, &context)
         context.counters.writes += 1
         context.work.noteStored(bytes: record.count)
         // The record may be stored here already, and its batch written.
         context.batches.noteStore()
-        if context.feed.isOn { noteChange(by: request, events: branch?.events ?? [], context.feed) }
+        if context.feed.isOn {
+            noteChange(
+                by: request, events: index.map { branches[at: $0].events } ?? [], context.feed)
+        }
         send(
-            record, .integer(branch == nil ? 0 : 1), for: command, isOverwrite: false, needs,
-            size: size, handle,
-            replicas, unreached, &store, &context)
-        if branch != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
+            record, .integer(index == nil ? 0 : 1), for: command, isOverwrite: false, needs,
+            size: size, handle, replicas, unreached, &store, &context)
+        if index != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
     }
 
     /// What to merge and what to send; nil if this node has neither the branch nor what the record
@@ -137,7 +193,6 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> (Delta, record: [UInt8])? {
         if let branch {
-            guard branch.isPrepared || store.isUndisturbed(branch.staged) else { return nil }
             let record = branch.record ?? ReplicaStore.record(of: branch.staged)
             let isPatch = ObjectPatch.isPatch(record)
             var delta = Delta(head: branch.staged.entry.object, headRecord: isPatch ? nil : record)
@@ -171,9 +226,16 @@ extension Coordination {
         of key: ObjectKey, mayCommit: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        let branch = branches.remove(key)
+        end(branches.remove(key), mayCommit: mayCommit, &store, &context)
+    }
+
+    /// The same for a branch that has left its table.
+    mutating func end(
+        _ branch: Branch, mayCommit: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
         store.endStaging(branch.staged, mayBeMerged: mayCommit && branch.isPrepared)
-        release(branch.locks, on: key, &store, &context)
+        release(branch.locks, on: branch.key, &store, &context)
     }
 
 }

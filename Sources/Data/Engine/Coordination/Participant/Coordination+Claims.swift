@@ -1,23 +1,22 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
-/// What a transaction's locks do to other commands, and how they end without its driver.
+/// What a transaction's locks do to other commands.
 ///
 /// A transaction locks every reachable replica of a key, so each coordinator knows of it. Every
 /// command that finds such a lock takes a lock itself, which puts it in the arbiter's queue.
 extension Coordination {
     /// How often a round that waits for a transaction checks whether that is still so.
     static let claimCheckNs: UInt64 = 100_000_000
-    /// Locks go after this long even if their transaction could not be recovered.
-    private static let recoveryNsMax: UInt64 = 4_000_000_000
-
-    // MARK: Other commands
+    /// The longest wait for transactions.
+    private static let waitMsMax: UInt32 = 60_000
 
     @inline(__always)
     func meetsTransaction(_ request: Request) -> Bool {
@@ -47,7 +46,7 @@ extension Coordination {
         }
         let extraMs = waitForClaimsMs(command.request, now)
         queues.update(id) {
-            $0.consistency.timeoutMs = min($0.consistency.timeoutMs + extraMs, 60_000)
+            $0.consistency.timeoutMs = min($0.consistency.timeoutMs + extraMs, Self.waitMsMax)
         }
     }
 
@@ -55,7 +54,59 @@ extension Coordination {
         guard case .client = request.origin,
             let endNs = keyLocks.claimsEndNs(on: request.key, except: request.claim?.id)
         else { return 0 }
-        return UInt32(min((endNs - min(endNs, now.monotonicNs)) / 1_000_000, 60_000))
+        return UInt32(
+            min((endNs - min(endNs, now.monotonicNs)) / 1_000_000, UInt64(Self.waitMsMax)))
+    }
+
+    /// Nil unless the command has to wait for the decision of a transaction in doubt.
+    @inline(never)
+    mutating func awaitDecision(_ request: Request, _ context: inout ShardContext) -> Step? {
+        guard request.locking != .exempt, intents.blocks(request.key, isOrdered: true, &context)
+        else { return nil }
+        guard request.claim?.mayWait == false else { return .wait(.retry) }
+        respond(to: request.origin, TransactionStep.busy, &context)
+        return .done
+    }
+
+    /// A command's timer has run out. Returns whether it waits for a transaction, and gets more
+    /// time. Forwarded commands are refused instead, so that their sender grants that and sends
+    /// them again.
+    mutating func outwaitTransaction(
+        _ id: EntryID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        let (command, lane) = (queues[id].command, queues[id].lane)
+        let (key, queue) = (command.request.key, queues[lane].queue)
+        guard context.routing.featureLevel >= .intents, command.request.locking != .exempt else {
+            return false
+        }
+        let isHeld = intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
+        guard case .peer = command.request.origin else {
+            guard isHeld, command.request.consistency.timeoutMs < Self.waitMsMax else {
+                return false
+            }
+            extendTimeouts(in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
+            queues.setTimer(of: id, atNs: queues[id].command.deadlineNs)
+            return true
+        }
+        guard isHeld || keyLocks.claimsEndNs(on: key, except: command.request.claim?.id) != nil
+        else { return false }
+        for entry in queues.commands(in: lane) {
+            refuse(dequeue(entry).request, CoordinationError.lockTimeout, .locked, &context)
+        }
+        queues.close(lane)
+        if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
+        return true
+    }
+
+    /// Leaves each of the lane's commands at least this long from now.
+    mutating func extendTimeouts(in lane: LaneID, by ms: UInt32, _ now: Now) {
+        for id in queues.commands(in: lane) {
+            let waitedMs = (now.monotonicNs - queues[id].command.arrivedNs) / 1_000_000
+            let timeoutMs = min(UInt32(clamping: waitedMs + UInt64(ms)), Self.waitMsMax)
+            queues.update(id) {
+                $0.consistency.timeoutMs = max($0.consistency.timeoutMs, timeoutMs)
+            }
+        }
     }
 
     /// Answers a `begin` that may not wait, if another transaction has or wants its key.
@@ -114,28 +165,17 @@ extension Coordination {
         notices.post(.claimArrived(queues[queues[lane].queue].key), &context)
     }
 
-    /// Whether the command is an `OptimisticRead` of a key that a transaction may have written.
-    @inline(never)
-    func isOverlapped(_ request: Request) -> Bool {
-        guard case .optimisticRead(let sinceMs) = request.operation.engineOperation else {
-            return false
-        }
-        return recentClaims.contains(request.key, sinceMs: sinceMs)
-            || request.locking != .queued && keyLocks.claimsEndNs(on: request.key) != nil
-    }
-
     /// A transaction's lock has gone. The waits and leases of the key's other locks start now.
-    mutating func noteReleased(
-        _ claim: TransactionClaim, on key: ObjectKey, _ context: inout ShardContext
+    mutating func noteClaimReleased(
+        on key: ObjectKey, _ context: inout ShardContext
     ) {
-        if claim.mayWrite { recentClaims.note(key, nowMs: context.now.wallMs) }
         keyLocks.renew(on: key, context.now)
         guard let queue = queues.queue(of: key), case .reading(let id) = queues[queue].state else {
             return
         }
         let nowNs = context.now.monotonicNs
         _ = reads.rounds.update(id) { round in
-            let waitNs = Self.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+            let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
             round.locks.untilNs = max(round.locks.untilNs, nowNs + waitNs)
         }
     }
@@ -158,20 +198,20 @@ extension Coordination {
         let arrivals = queues.waitingLanes(of: round.queue).map {
             queues[queues.head(of: $0)].command.arrivedNs
         }
-        let waitNs = Self.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+        let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
         if context.routing.canReach(node), nowNs >= (arrivals.min() ?? nowNs) + waitNs {
             stalledPeers.add(node, owing: id, nowNs: nowNs)
         }
         return true
     }
 
-    /// A replica has refused the round's lock for one that this node may not know of. The round
-    /// gives up its other locks, so that nobody waits for it, and its commands try again after a
-    /// tick.
+    /// A replica has refused the round for a lock or an intent that this node may not know of. The
+    /// round gives up its other locks, so that nobody waits for it, and its commands try again
+    /// after a tick.
     mutating func backOff(_ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext)
     {
-        // It has ended, or has gone on without that replica.
-        guard reads.rounds.look(id, { $0?.isAwaitingLocks ?? false }) else { return }
+        guard reads.rounds.look(id, { $0?.isDetached == false }) else { return }
+        logs.reads[id] = nil
         let result = reads.end(
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
@@ -184,91 +224,12 @@ extension Coordination {
             if queues[lane].commands.count == 0 {
                 queues.close(lane)
             } else {
+                queues.update(queues.head(of: lane)) { $0.wasRefused = true }
                 park(lane, in: .retry, &context)
             }
         }
         queues.endState(of: result.queue)
         store.unpin(result.handle)
-    }
-
-    // MARK: Without the driver
-
-    /// Has the lock's transaction decided and finished by this node, before the lock goes.
-    mutating func recover(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext) {
-        invariant(lock.isGranted, "only a granted lock needs recovery")
-        guard let id = lock.claim?.id, !lock.isRecovering else { return }
-        let endNs = context.now.monotonicNs + Self.recoveryNsMax
-        keyLocks.update(on: key) {
-            if $0.owner == lock.owner { ($0.isRecovering, $0.expiresNs) = (true, endNs) }
-        }
-        context.counters.recoveries += 1
-        if injected(.dropsLocksOfLostDrivers) {
-            return keyLocks.update(on: key) { if $0.owner == lock.owner { $0.expiresNs = 0 } }
-        }
-        context.effects.append(.recoverTransaction(id))
-    }
-
-    mutating func noteRecovered(
-        _ id: TransactionID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        unlockLogs(of: id, &context)
-        for branch in branches.all where branch.id == id {
-            endBranch(of: branch.key, mayCommit: true, &store, &context)
-        }
-        for (key, lock) in keyLocks.all where lock.claim?.id == id && lock.isRecovering {
-            unlock(key, of: lock.owner, &store, &context)
-        }
-    }
-
-    /// A branch that is not prepared can simply go, since its transaction cannot commit without it.
-    /// Any other waits for its recovery, or for the end of that.
-    mutating func expireBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        guard !branches.isEmpty else { return }
-        let nowNs = context.now.monotonicNs
-        for branch in branches.expired(nowNs: nowNs) {
-            guard branch.isPrepared, !branch.isRecovering else {
-                endBranch(of: branch.key, mayCommit: true, &store, &context)
-                continue
-            }
-            branches.beginRecovery(of: branch.key, untilNs: nowNs + Self.recoveryNsMax)
-            context.effects.append(.recoverTransaction(branch.id))
-        }
-    }
-
-    mutating func dropBranches(
-        ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        branches.driversLostNs[node] = context.now.monotonicNs
-        logs.expireLocks { $0.driver == node }
-        for branch in branches.all where branch.id.driver == node && !branch.isPrepared {
-            endBranch(of: branch.key, mayCommit: false, &store, &context)
-        }
-    }
-
-    /// A move waits for the branches of earlier epochs (`oldestEpoch`), so they can continue. After
-    /// a flush, or on a replica that turns out to be unverified, what they have read is void.
-    mutating func interruptBranches(
-        _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        guard change.isFlush || !change.isMove else { return }
-        for branch in branches.all where change.concerns(branch.key.position) {
-            // Its transaction may still commit, and must keep its locks until then.
-            if change.onlyReorders(branch.key.position) { continue }
-            endBranch(of: branch.key, mayCommit: true, &store, &context)
-        }
-    }
-
-    /// Peers send no steps to a node that is stopping, so their branches would delay the stop and
-    /// keep their keys locked for the whole lease.
-    mutating func abandonPeersBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        logs.expireLocks { [own = context.routing.node] in $0.driver != own }
-        for branch in branches.all where branch.id.driver != context.routing.node {
-            if branch.isPrepared {
-                branches.shortenLease(of: branch, context.now)
-            } else {
-                endBranch(of: branch.key, mayCommit: false, &store, &context)
-            }
-        }
     }
 
 }

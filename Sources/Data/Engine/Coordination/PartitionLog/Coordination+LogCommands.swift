@@ -71,15 +71,15 @@ extension Coordination {
     /// The reply to a request that never reaches a log.
     private static func refusal(ofLogged request: Request) -> Reply? {
         if request.isPartOfSlotTransaction { return CoordinationError.blockNotAtomic }
+        if request.stableSinceNs != 0 { return TransactionStep.busy }
         switch request.operation.engineOperation {
         case .transaction: return CoordinationError.blockNotAtomic
-        case .optimisticRead: return TransactionStep.busy
         case .dynamoImport: return Evaluator.unfit
         case .step(let step):
             return request.locking == .claims && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
         case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
-            .fencingToken:
+            .fencingToken, .optimisticRead:
             return nil
         }
     }

@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -25,6 +26,11 @@ extension Coordination {
         guard branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context) else {
             return respond(to: command.request.origin, TransactionStep.lost, &context)
         }
+        guard
+            admitValue(
+                of: staged.base.payloadSize, isSpilled: staged.isBaseSpilled, command.request,
+                &context)
+        else { return }
         invariant(logs.all[partition.index].state?.locks[key] == nil, "the key is locked already")
         context.counters.branches += 1
         let expiresNs = context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000
@@ -57,6 +63,13 @@ extension Coordination {
             logs.all[index].state?.locks[request.key] = lock
             var inner = request
             inner.operation = operation
+            branch.setClock(step.nowMs)
+            // As at `begin`: another leader's clock may be slower.
+            if !branch.hasWrites, !branch.staged.base.isVacated,
+                let removal = branch.staged.base.removalOfExpired(nowMs: branch.nowMs)
+            {
+                logs.stage(.plain(removal), in: &branch.staged, nowMs: branch.nowMs, &context)
+            }
             let reply = branch.run(inner, partOf: name, &context) {
                 mutation, branch, context in
                 logs.stage(.plain(mutation), in: &branch.staged, nowMs: branch.nowMs, &context)
@@ -92,6 +105,7 @@ extension Coordination {
                 .integer(lock.branch == nil ? 0 : 1), to: command, until: 0, isWrite: false,
                 partition, &context)
             return .done
+        case .commitTogether: break
         case .begin: fatalError("the first step has no lock")
         }
         respond(to: request.origin, TransactionStep.lost, &context)
@@ -132,7 +146,7 @@ extension Coordination {
                 .integer(0), to: command, until: logs.all[partition.index].replica.last,
                 isWrite: false, partition, &context)
         case .release: respond(to: command.request.origin, .integer(0), &context)
-        case nil, .begin, .run, .prepare, .commit(record: nil):
+        case nil, .begin, .run, .prepare, .commit(record: nil), .commitTogether:
             respond(to: command.request.origin, TransactionStep.lost, &context)
         }
         return .done
@@ -164,7 +178,10 @@ extension Coordination {
     mutating func tickLocks(_ partition: PartitionID, _ context: inout ShardContext) {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
         guard logs.lockCount > 0, logs.all[index].state?.isServing == true else { return }
-        for lock in logs.all[index].state?.sortedLocks ?? [] where lock.expiresNs <= nowNs {
+        let hasExpired =
+            logs.all[index].state?.locks.values.contains { $0.expiresNs <= nowNs } == true
+        for lock in hasExpired ? logs.all[index].state?.sortedLocks ?? [] : []
+        where lock.expiresNs <= nowNs {
             if lock.isPrepared {
                 logs.recover(lock, partition, &context)
             } else {

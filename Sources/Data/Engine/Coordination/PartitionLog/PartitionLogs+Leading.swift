@@ -122,6 +122,13 @@ extension PartitionLogs {
         }
     }
 
+    mutating func renewLocks(of id: TransactionID, untilNs: UInt64) {
+        for (lock, partition) in locks
+        where lock.id == id && lock.branch != nil && lock.expiresNs > 0 {
+            all[partition.index].state?.locks[lock.key]?.expiresNs = max(lock.expiresNs, untilNs)
+        }
+    }
+
     var locks: [(LeaderState.Lock, PartitionID)] {
         guard lockCount > 0 else { return [] }
         return active.flatMap { partition in

@@ -53,6 +53,11 @@ struct PartitionLogs: Sendable {
         lockCount > 0 && all[index(of: key)].state?.locks[key] != nil
     }
 
+    /// Such a lock ends with its lease at the latest.
+    func isLockedByRunningTransaction(_ key: ObjectKey) -> Bool {
+        lockCount > 0 && all[index(of: key)].state?.locks[key]?.isPrepared == false
+    }
+
     /// Whether it is locked, or has a write that is not applied yet.
     func isInUse(_ key: ObjectKey) -> Bool {
         isLocked(key) || !all.isEmpty && all[index(of: key)].state?.pending[key] != nil

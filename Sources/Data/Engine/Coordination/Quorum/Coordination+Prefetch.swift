@@ -10,7 +10,7 @@ extension Coordination {
                 switch FlightKind(of: id) {
                 case .read: reads.rounds.update(id) { $0.readFields() }
                 case .write: writes.rounds.update(id) { $0.readFields() }
-                case .forward, .handoff, nil: nil
+                case .forward, .handoff, .intent, nil: nil
                 }
             guard let found else { continue }
             sum &+= found.sum

@@ -37,7 +37,7 @@ extension Coordination {
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
         var locks = RoundLocks()
         if logged == nil, queues[head].command.request.needsLock(replicas) {
-            locks = planLocks(for: queues[head].command.request, replicas, &quorum, &context)
+            locks = planLocks(for: queues[head].command, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
         while case .ask(let place) = next {
@@ -61,10 +61,15 @@ extension Coordination {
             return false
         }
         queues.park(lane, .key)
-        let deadlineNs =
+        var deadlineNs =
             logged != nil || queues[head].command.request.locking == .claims
             ? queues.assignRead(onlyTo: head)
             : queues.assignRead(on: queue, consistency, isLocking: locks.isLocking, replicas)
+        // It is also the lease of the locks.
+        if !locks.places.isEmpty {
+            deadlineNs = max(
+                deadlineNs, context.deadlineNs(timeoutMs: context.settings.requestTimeoutMs))
+        }
         invariant(queues.isServed(head), "a read does not serve the command that started it")
         let id = reads.rounds.insert(
             ReadRound(
@@ -180,7 +185,10 @@ extension Coordination {
         let atStart = store.releaseSnapshot(result.handle)
         result.shown = result.showsCurrent ? nil : result.shown ?? atStart
         let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
-        let isUsable = !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
+        let isUsable =
+            !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
+            && !(intents.doubtCount > 0
+                && intents.blocks(queues[result.queue].key, isOrdered: true, &context))
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }
@@ -244,13 +252,19 @@ extension Coordination {
         while let id = queues.servedHead(of: lane) {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
-            let request = command.request
+            var request = command.request
             if request.locking == .claims {
-                beginBranch(for: dequeue(id), result, &store, &context)
+                beginBranch(
+                    for: dequeue(id), handle, result.heldLocks, isComplete: result.isComplete,
+                    &store, &context)
                 continue
             }
             if request.locking == .kept, request.needsLock(result.replicas) { break }
             if !result.isLocking, meetsLock(request, result.replicas, &context) { break }
+            if request.stableSinceNs != 0 { break }
+            let needsRead = request.needsRead(result.replicas)
+            // Copies that differ need a write or a repair, even if the command changes nothing.
+            if result.isComplete, !hasWritten || lastWrite != 0 { request.locking = .granted }
             var evaluation = Evaluator.evaluate(request, handle: handle, &store, &context)
             let error = Self.fallbackError(
                 request, evaluation, handle, hasPrimary: result.hasPrimary, &store)
@@ -258,7 +272,7 @@ extension Coordination {
                 rejectForQuorum(dequeue(id).request.origin, error, &context)
                 continue
             }
-            if case .reply = evaluation, request.needsRead(result.replicas) {
+            if case .reply = evaluation, needsRead {
                 if lastWrite != 0, lastWrite == lastWrites.write(of: handle, &store),
                     attach(command, evaluation, to: lastWrite, &context)
                 {

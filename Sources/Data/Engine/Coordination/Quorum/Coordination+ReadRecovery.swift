@@ -208,6 +208,12 @@ extension Coordination {
     ) {
         let (round, nowNs) = (readRound(id), context.now.monotonicNs)
         guard nowNs < round.deadlineNs else {
+            // Its commands have timers of their own, which a renewed lease has extended.
+            if round.isAwaitingLocks,
+                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
+            {
+                return backOff(id, &store, &context)
+            }
             for node in round.awaitedNodes { context.noteTimeout(of: node) }
             let repairs = (0..<round.replicas.primaries).count(where: round.quorum.isRepairing)
             context.counters.repairsFailed += UInt64(repairs)

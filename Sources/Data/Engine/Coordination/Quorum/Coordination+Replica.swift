@@ -51,6 +51,8 @@ extension Coordination {
                 timeoutMs: timeoutMs, link: link, &store, &context)
         } else if case .unlock(let id, let key) = message {
             unlock(ObjectKey(key), of: KeyLocks.Owner(round: id, link: link), &store, &context)
+        } else if case .intent = message {
+            serveIntent(message, link: link, header, &context)
         } else if case .forward(let id, let consistency, let arguments) = message {
             receiveForwarded(id, consistency, arguments, link: link, header, &store, &context)
         } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
@@ -121,7 +123,15 @@ extension Coordination {
         context.pacer.notePeerRequest()
         switch work {
         case .write(var write):
-            guard !ReplicaService.take(write, handle: handle, &store, &context) else { return }
+            let refusals = context.counters.refusals
+            guard !ReplicaService.take(write, handle: handle, &store, &context) else {
+                // Coordinators do not count on a replica below its disk floor.
+                if !intents.isEmpty, context.counters.refusals == refusals || context.isSpaceLow {
+                    intents.noteWrite(
+                        write.record, on: store.withEntry(handle) { $0.key }, &context)
+                }
+                return
+            }
             write.fetches += 1
             let isWaiting =
                 write.fetches <= ReplicaStore.fetchesMax
@@ -138,6 +148,14 @@ extension Coordination {
                     of: store.withEntry(handle) { $0.key }, beforeMs: fingerprint)
             {
                 return context.refuse(id, .overloaded, link)
+            }
+            if !intents.isEmpty, BackgroundRequestKind(of: id) == nil,
+                case let key = store.withEntry(handle, { $0.key }),
+                intents.blocks(
+                    key, isOrdered: keyLocks.contains(.init(round: id, link: link), on: key),
+                    &context)
+            {
+                return context.refuse(id, .locked, link)
             }
             ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")

@@ -45,6 +45,8 @@ public enum Salvage {
         guard !key.starts(with: NodeFactKey.raftEntries) else { return nil }
         // Partition logs are recovered from the other replicas.
         guard !key.starts(with: LogRecords.keysStart) else { return nil }
+        // An intent may have been resolved long ago.
+        guard !key.starts(with: IntentRecord.keysStart) else { return nil }
         guard let own else { return found }
         switch key {
         case NodeFactKey.epochCeiling, NodeFactKey.trustHorizon, NodeFactKey.life,

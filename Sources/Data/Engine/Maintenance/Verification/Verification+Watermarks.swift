@@ -234,7 +234,8 @@ extension PeerMessage {
             .tree(let id, .keys(let position, _, _, _, _, _)):
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
-        case .forward, .unlock, .tree, .hint, .hintsWanted, .epochWanted, .control, .execute,
+        case .forward, .unlock, .intent, .tree, .hint, .hintsWanted, .epochWanted, .control,
+            .execute,
             .executed, .wait, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:

@@ -1,0 +1,69 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Serving and forwarding an `OptimisticRead`.
+extension Coordination {
+    /// The shortest lease of a transaction.
+    private static let unknownLocksNs: UInt64 = 3_000_000_000
+
+    /// Whether the key is unlocked, and is as it was when the read's command began.
+    @inline(never)
+    mutating func isStable(
+        _ request: Request, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        let (key, sinceNs, now) = (request.key, request.stableSinceNs, context.now)
+        if keyLocks.claimCount > 0, keyLocks.claimsEndNs(on: key) != nil { return false }
+        if injected(.readsYoungValues) { return true }
+        // Without intents, nothing shows the locks from before this node's start.
+        if context.routing.featureLevel < .intents, let firstLinkNs,
+            now.monotonicNs < firstLinkNs + Self.unknownLocksNs
+        {
+            return false
+        }
+        if !store.recentChanges.isOn { store.recentChanges.start(context) }
+        if store.recentChanges.contains(
+            key.position, batch: store.batch(of: handle), sinceNs: sinceNs)
+        {
+            return false
+        }
+        guard sinceNs < now.monotonicNs else { return true }
+        let startMs = now.wallMs - min(now.wallMs, (now.monotonicNs - sinceNs) / 1_000_000 + 1)
+        return !store.withObject(handle) { $0.hasExpired(afterMs: startMs, untilMs: now.wallMs) }
+    }
+
+    /// The read, with a time by the clock of `node` that is no later than its command's start.
+    @inline(never)
+    mutating func forwardedRead(
+        _ request: Request, to node: NodeNumber, _ context: borrowing ShardContext
+    ) -> Operation {
+        let now = context.now
+        let ageNs = now.monotonicNs - min(now.monotonicNs, request.stableSinceNs)
+        guard context.routing.featureLevel >= .intents else {
+            let ageMs = ageNs / 1_000_000 + Evaluator.clockDifferenceMsMax
+            return OptimisticRead.operation(
+                request.operation, since: .wall(ms: now.wallMs - min(now.wallMs, ageMs)))
+        }
+        let remoteNs = forwarding.clocks.leastNs(node, nowNs: now.monotonicNs) ?? 0
+        // The other clock may run a little faster.
+        return OptimisticRead.operation(
+            request.operation, since: .monotonic(ns: remoteNs - min(remoteNs, ageNs + ageNs / 512)))
+    }
+}
+
+extension OptimisticRead.Start {
+    /// Never 0.
+    func monotonicNs(_ now: Now) -> UInt64 {
+        switch self {
+        case .monotonic(let ns): return max(1, ns)
+        case .wall(let ms):
+            let ageMs = min(now.wallMs - min(now.wallMs, ms), now.monotonicNs / 1_000_000)
+            return max(1, now.monotonicNs - ageMs * 1_000_000)
+        }
+    }
+}

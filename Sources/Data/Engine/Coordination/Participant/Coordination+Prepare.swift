@@ -1,0 +1,144 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// A `prepare` step whose intent is on its way to the replicas that hold the branch's locks.
+struct IntentRound: InFlight {
+    let origin: Request.Origin
+    let reply: Reply
+    let replicas: ReplicaSet
+    /// Of this node's own copy.
+    let hold: Hold
+    /// Until then it waits for all replicas, and afterwards only for the quorum.
+    let patientUntilNs: UInt64
+    let deadlineNs: UInt64
+    /// How many more primaries must store it.
+    var missing: Int
+    var awaited = PlaceSet()
+}
+
+/// Storing a branch's record as an intent, at its coordinator and at the other replicas.
+///
+/// A round waits for every replica that has the lock, not only for a quorum. An arbiter without the
+/// intent could grant the next lock before the others have applied the write.
+extension Coordination {
+    /// - Parameter reply: what `Branch.prepare` has returned.
+    mutating func storeIntent(
+        of index: Int, _ reply: Reply, for request: Request, _ context: inout ShardContext
+    ) {
+        let (id, locks) = (branches[at: index].id, branches[at: index].locks)
+        guard id.usesIntents, let record = branches[at: index].record else {
+            return respond(to: request.origin, reply, &context)
+        }
+        guard !intents.isFull else { return rejectAsFull(request, &context) }
+        guard keyLocks.isHeld(by: id, on: request.key) else {
+            return respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        intents.add(record, of: id, on: request.key, &context)
+
+        let replicas = locks.replicas
+        let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
+        let bounded = request.consistency.bounded(by: replicas.primaries)
+        var needed = min(bounded.w, places.count(below: replicas.primaries))
+        if context.routing.keyspaces.isStrict(request.key.bytes) {
+            needed = max(needed, replicas.primaries / 2 + 1)
+        }
+        let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
+        if isDurable { context.syncSoon() }
+        var round = IntentRound(
+            origin: request.origin, reply: .array([reply]), replicas: replicas,
+            hold: Hold(batch: context.batches.open, isDurable: isDurable),
+            patientUntilNs: context.now.monotonicNs
+                + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
+            deadlineNs: context.deadlineNs(timeoutMs: bounded.timeoutMs), missing: needed - 1,
+            awaited: places)
+        if let own = replicas.own { _ = round.awaited.remove(own) }
+        let awaited = round.awaited
+        guard !awaited.isEmpty else { return finish(round, &context) }
+        let message = PeerMessage.intent(
+            id: intentRounds.insert(round), key: PeerKey(request.key), id, record: record,
+            wantsDurability: bounded.dw > 0)
+        for place in 0..<replicas.holders where awaited.contains(place) {
+            context.send(message, to: replicas.nodes[place], about: replicas)
+        }
+    }
+
+    @inline(never)
+    mutating func noteIntent(
+        _ id: UInt64, isStored: Bool, by node: NodeNumber, _ context: inout ShardContext
+    ) {
+        let isOver = intentRounds.update(id) { round in
+            guard let place = round.replicas.holderPlace(of: node), round.awaited.remove(place)
+            else { return false }
+            if isStored, place < round.replicas.primaries { round.missing -= 1 }
+            return round.awaited.isEmpty
+        }
+        if isOver == true, let round = intentRounds.remove(id) { finish(round, &context) }
+    }
+
+    mutating func expireIntentRounds(_ context: inout ShardContext) {
+        guard intentRounds.count > 0 else { return }
+        for id in intentRounds.ids {
+            let dueNs = intentRounds.update(id) {
+                $0.missing > 0 ? $0.deadlineNs : $0.patientUntilNs
+            }
+            guard dueNs ?? .max <= context.now.monotonicNs, let round = intentRounds.remove(id)
+            else { continue }
+            context.counters.lockTimeouts += 1
+            finish(round, &context)
+        }
+    }
+
+    private mutating func finish(_ round: IntentRound, _ context: inout ShardContext) {
+        guard round.missing > 0 else {
+            return respond(
+                to: round.origin, round.reply, after: context.batches.left(of: round.hold), &context
+            )
+        }
+        let timeout = Reply.error(
+            "NOQUORUM", .notDone, "too few replicas have stored a prepared write")
+        rejectForQuorum(
+            round.origin, round.awaited.isEmpty ? TransactionStep.lost : timeout, &context)
+    }
+
+    /// Drops the intents of a branch that will never commit.
+    mutating func withdrawIntent(of branch: Branch, _ context: inout ShardContext) {
+        intents.remove(of: branch.id, on: branch.key, &context)
+        let replicas = branch.locks.replicas
+        let message = PeerMessage.intent(
+            id: 0, key: PeerKey(branch.key), branch.id, record: [], wantsDurability: false)
+        for place in 0..<replicas.holders
+        where branch.locks.places.contains(place) && place != replicas.own {
+            context.send(message, to: replicas.nodes[place], about: replicas)
+        }
+    }
+
+    @inline(never)
+    mutating func serveIntent(
+        _ message: PeerMessage, link: LinkID, _ header: PeerFrameHeader,
+        _ context: inout ShardContext
+    ) {
+        guard case .intent(let number, let name, let id, let record, let wantsDurability) = message
+        else {
+            fatalError("the message is no intent")
+        }
+        let key = ObjectKey(name)
+        guard number != 0 else { return intents.remove(of: id, on: key, &context) }
+        guard context.accepts(header, about: key) else {
+            return context.refuse(number, .epoch, link)
+        }
+        guard keyLocks.isHeld(by: id, on: key) else { return context.refuse(number, .locked, link) }
+        guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
+        guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
+        intents.add(record, of: id, on: key, &context)
+        let isDurable = context.settings.acknowledgesDurable || wantsDurability
+        if isDurable { context.syncSoon() }
+        let hold = Hold(batch: context.batches.last, isDurable: isDurable)
+        context.effects.append(.answer(link, .wrote(id: number, isDurable: isDurable), after: hold))
+    }
+}

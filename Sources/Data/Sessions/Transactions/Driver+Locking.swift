@@ -1,0 +1,142 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// Taking locks. A driver waits for a key only if that sorts after all that it holds, which rules
+/// out deadlock. Other keys are tried, all at once.
+extension Driver {
+    /// After a conflict, keys are tried in ascending runs of this many, so that the next conflict
+    /// undoes little.
+    private static let runLength = 256
+    /// What each undeclared key adds to a script's time limit, beyond the wait for its lock.
+    private static let keyAllowanceNs: UInt64 = 250_000
+
+    func waitInLine(for key: ObjectKey) {
+        let keys = [group.index(of: key)]
+        begin(keys, mayWait: true) { [self] replies in
+            desk.scheduler.endLine(
+                for: key, group, failures: replies[0].isError ? Self.weight(of: replies[0]) : 0)
+            if busyKeys(among: keys, replies) != nil { lockDeclared() }
+        }
+    }
+
+    /// Locks what is known before the members run. Those that need a busy key leave the group,
+    /// unless they insist.
+    func lockDeclared() {
+        for member in group.members {
+            for key in member.transaction.keys { _ = group.index(of: key) }
+        }
+        for key in knownKeys { _ = group.index(of: key) }
+        tryLocks(Array(0..<group.keys.count)) { [self] busy in
+            guard !busy.isEmpty else { return run() }
+            let insisted = Set(
+                (knownKeys + group.members.map(\.transaction).filter(\.insists).flatMap(\.keys))
+                    .map(group.index))
+            dismiss { transaction in
+                transaction.busyKey = transaction.keys.filter {
+                    let key = group.index(of: $0)
+                    return !group.keys.values[key].isHeld && !insisted.contains(key)
+                }.min { TransactionKey($0) < TransactionKey($1) }
+                if transaction.busyKey != nil { transaction.deferrals += 1 }
+                return transaction.busyKey != nil
+            }
+            guard !group.members.isEmpty else { return dissolve() }
+            let awaited = busy.filter(insisted.contains)
+            guard !awaited.isEmpty else { return run() }
+            let sorted = (heldKeys + awaited).map { (TransactionKey(group.keys.keys[$0]), $0) }
+                .sorted { $0.0 < $1.0 }.map(\.1)
+            lockInOrder(sorted[...], triedCount: sorted.count)
+        }
+    }
+
+    /// - Parameter keys: ascending, and after all others that it holds.
+    /// - Parameter triedCount: of these first keys, those that it does not hold are busy.
+    private func lockInOrder(_ keys: ArraySlice<Int>, triedCount: Int) {
+        let tried = keys.prefix(triedCount)
+        guard let first = tried.firstIndex(where: { !group.keys.values[$0].isHeld }) else {
+            let rest = keys.dropFirst(triedCount)
+            guard !rest.isEmpty else { return run() }
+            return tryLocks(Array(rest.prefix(Self.runLength))) { _ in
+                self.lockInOrder(rest, triedCount: Self.runLength)
+            }
+        }
+        release(tried[first...].filter { group.keys.values[$0].isHeld }) { [self] in
+            begin([keys[first]], mayWait: true) { [self] replies in
+                if busyKeys(among: [keys[first]], replies) != nil {
+                    lockInOrder(keys[first...], triedCount: 1)
+                }
+            }
+        }
+    }
+
+    /// Locks keys that a running member has met. If one is busy, the next attempt waits for it, so
+    /// that the transaction's clock is read after all waits.
+    func lockUndeclared(_ keys: [Int], then next: @escaping () -> Void) {
+        let startNs = desk.loop.readMonotonicNs()
+        tryLocks(keys) { [self] busy in
+            guard busy.isEmpty else { return restart() }
+            if id.usesIntents {
+                group.first.script?.extendLimit(
+                    ns: desk.loop.readMonotonicNs() - startNs + UInt64(keys.count)
+                        * Self.keyAllowanceNs)
+            }
+            next()
+        }
+    }
+
+    /// `next` gets the busy keys, unless the attempt fails.
+    private func tryLocks(_ keys: [Int], then next: @escaping ([Int]) -> Void) {
+        guard case let keysMax = desk.planner.bounds.keys, group.keys.count <= keysMax else {
+            return exceed(.error("ERR a transaction uses at most \(desk.planner.bounds.keys) keys"))
+        }
+        let missing = keys.filter { !exchange(&group.keys.values[$0].isHeld, with: true) }
+        guard !missing.isEmpty else { return next([]) }
+        begin(missing, mayWait: false) { [self] replies in
+            busyKeys(among: missing, replies).map(next)
+        }
+    }
+
+    private func begin(_ keys: [Int], mayWait: Bool, done: @escaping ([Reply]) -> Void) {
+        // The ID cannot change once a lock has it.
+        if !hasBegun, desk.featureLevel >= .intents {
+            let partition = desk.partitioning.partition(
+                of: (loggedKey ?? group.keys.keys[keys[0]]).position)
+            id.decisionSlot = desk.partitioning.slots(of: partition).lowerBound
+        }
+        hasBegun = true
+        for key in keys { group.keys.values[key].isHeld = true }
+        // Writers may yet join a group that waits.
+        let mayWrite =
+            mayWait && !group.first.isAlone || group.members.contains(where: \.transaction.mayWrite)
+        send(.begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), to: keys, done: done)
+    }
+
+    /// Returns nil after ending the attempt.
+    private func busyKeys(among keys: [Int], _ replies: [Reply]) -> [Int]? {
+        var (busy, failure) = ([Int](), Reply?.none)
+        for (key, reply) in zip(keys, replies) where reply.isError {
+            let isRefused = [
+                TransactionStep.busy, TransactionStep.needsLog, TransactionStep.tooLarge,
+            ].contains(reply)
+            if isRefused { group.keys.values[key].isHeld = false }
+            if reply == TransactionStep.needsLog { loggedKey = group.keys.keys[key] }
+            if reply == TransactionStep.busy {
+                busy.append(key)
+            } else {
+                failure = failure ?? reply
+            }
+        }
+        guard let failure else { return busy }
+        if loggedKey == nil || id.isLinearizable {
+            fail(failure)
+        } else if group.members.count == 1 {
+            restart()
+        } else {
+            dissolve()
+        }
+        return nil
+    }
+}

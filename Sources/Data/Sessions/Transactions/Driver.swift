@@ -1,0 +1,255 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// Runs a `TransactionGroup` by two-phase locking and two-phase commit, on the clients' node.
+///
+/// Its requests are `TransactionStep`s, and each method continues when their replies are in. Keys
+/// are named by their index in `group.keys`. docs/internals/transactions.md has the protocol.
+/// Confined to its loop.
+final class Driver {
+    private static let attemptsMax = 256
+    private static let leaseMsMin = 3000
+    /// The most bytes that its commands may store.
+    private static let writtenSizeMax = 256 << 20
+
+    let group: TransactionGroup
+    let desk: ClientDesk
+    /// Its place among the scheduler's drivers.
+    var index = 0
+    /// Of this attempt.
+    var id: TransactionID
+    var hasBegun = false
+    /// How long a key stays locked if the driver never says anything again.
+    let leaseMs: UInt32
+    private(set) var sender: RequestBatches.Sender
+    /// The keys that earlier attempts have used, which the next one locks at its start.
+    private(set) var knownKeys: [ObjectKey] = []
+    /// A linearizable key that it has met.
+    var loggedKey: ObjectKey?
+    /// The keys with writes, in the order of the first. They are committed in that order, which
+    /// decides which of its keys a blocked client gets.
+    private(set) var written: [Int] = []
+
+    private var attempts = 0
+    private var startedNs: UInt64 = 0
+    /// The time that all commands see; 0 before the locks are held, and below feature level 4.
+    private var nowMs: UInt64 = 0
+    private var writtenSize = 0
+    /// Nil until an attempt has met a full disk.
+    private var balance: SpaceBalance?
+
+    init(_ group: TransactionGroup, _ desk: ClientDesk) {
+        let first = group.first
+        (self.group, self.desk, id) = (group, desk, desk.janitor.nextID())
+        sender = RequestBatches.Sender(session: first.session.index, consistency: first.consistency)
+        loggedKey = desk.planner.firstLinearizable(of: first.keys)
+        let timeoutMs = max(first.consistency.timeoutMs ?? 0, desk.configuration.requestTimeoutMs)
+        // Without renewals, a millisecond for the steps on each key.
+        let stepsMs = desk.featureLevel >= .intents ? 0 : first.keys.count
+        leaseMs = UInt32(
+            clamping: max(Self.leaseMsMin, 3 * timeoutMs, stepsMs) + (first.script?.limitMs ?? 0))
+    }
+
+    /// - Parameter key: a busy key to wait for first, on behalf of its line.
+    func start(behind key: ObjectKey? = nil) {
+        startedNs = desk.loop.now.monotonicNs
+        id.isLinearizable = loggedKey != nil
+        guard let key else { return lockDeclared() }
+        waitInLine(for: key)
+    }
+
+    /// Sends the same step to each of the keys.
+    func send(_ kind: TransactionStep.Kind, to keys: [Int], done: @escaping ([Reply]) -> Void) {
+        desk.batches.send(items(kind, on: keys), for: sender, done: done)
+    }
+
+    func items(_ kind: TransactionStep.Kind, on keys: [Int]) -> [RequestBatches.Item] {
+        guard !keys.isEmpty else { return [] }
+        let operation = Operation.step(TransactionStep(id, kind))
+        return keys.map { .init(key: group.keys.keys[$0], operation: operation) }
+    }
+
+    var heldKeys: [Int] { (0..<group.keys.count).filter { group.keys.values[$0].isHeld } }
+
+    /// Whether it fails rather than give up atomicity.
+    var mustBeAtomic: Bool {
+        id.isLinearizable || group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
+    }
+
+    func secondPassed() {
+        // A script that waits for something does not look at the clock by itself.
+        for member in group.members { member.transaction.script?.checkLimits() }
+        guard id.usesIntents, desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin else {
+            return
+        }
+        LeaseRenewal(id: id, ms: leaseMs).broadcast(from: desk)
+    }
+
+    // MARK: Running
+
+    func run(_ results: [Reply] = [], areDirty: [Bool] = []) {
+        switch group.advance(results, areDirty: areDirty, desk) {
+        case .calls(let calls):
+            writtenSize += calls.reduce(0) { $0 + $1.operation.payloadSize }
+            guard writtenSize <= Self.writtenSizeMax else {
+                return exceed(
+                    .error("ERR a transaction stores at most \(Self.writtenSizeMax) bytes"))
+            }
+            guard calls.contains(where: { !group.keys.values[$0.key].isHeld }) else {
+                return send(calls)
+            }
+            lockUndeclared(calls.map(\.key)) { self.send(calls) }
+        case .later:
+            let resume = { self.desk.scheduler.rest { self.run() } }
+            if let script = group.first.script { script.whenAwake(resume) } else { resume() }
+        case .outOfOrder: restart()
+        case .separate(_, let reply?) where group.members.count == 1: end(reply)
+        case .separate: dissolve()
+        case .finished where balance?.mayCommit == false: end(TransactionStep.diskFull)
+        case .finished:
+            if group.startedCount < group.members.count { dismiss { _ in true } }
+            commit()
+        }
+    }
+
+    private func send(_ calls: [TransactionGroup.Call]) {
+        if nowMs == 0, id.usesIntents { nowMs = desk.host.now.wallMs }
+        let items = calls.map { call in
+            let step = TransactionStep(
+                id, .run(call.operation, command: call.command), usesReserve: balance != nil,
+                nowMs: nowMs)
+            return RequestBatches.Item(key: group.keys.keys[call.key], operation: .step(step))
+        }
+        desk.batches.send(items, for: sender) { [self] replies in
+            var (results, areDirty) = (replies, [Bool](repeating: false, count: calls.count))
+            for index in calls.indices {
+                guard case .array(let parts) = replies[index], parts.count >= 2 else {
+                    return fail(replies[index])
+                }
+                let key = calls[index].key
+                balance?.note(parts[2...], of: key)
+                if case .integer(1) = parts[1] {
+                    areDirty[index] = true
+                    if !exchange(&group.keys.values[key].isDirty, with: true) {
+                        written.append(key)
+                    }
+                }
+                results[index] = parts[0]
+            }
+            run(results, areDirty: areDirty)
+        }
+    }
+
+    private func runUnprotected(_ replies: [Reply]) {
+        switch group.first.body.advance(replies) {
+        case .later: desk.scheduler.rest { self.runUnprotected([]) }
+        case .finished(let reply), .aborted(let reply): finish { _ in reply }
+        case .requests(let requests, _):
+            let items = requests.map {
+                RequestBatches.Item(key: $0.objectKey, operation: $0.operation)
+            }
+            desk.batches.send(items, for: sender, done: runUnprotected)
+        }
+    }
+
+    // MARK: Failing
+
+    /// What an error counts towards `Transaction.failuresMax`.
+    static func weight(of error: Reply) -> Int {
+        // After a timeout the client has waited long enough for one more attempt at most.
+        error == TransactionStep.lost ? 1 : error.errorLine?.code == "NOQUORUM" ? 6 : 3
+    }
+
+    /// A step has failed before anything was committed.
+    func fail(_ error: Reply) {
+        if error == TransactionStep.tooLarge { return exceed(error) }
+        for member in group.members { member.transaction.failures += Self.weight(of: error) }
+        guard group.members.count == 1 else { return dissolve() }
+        let line = error.errorLine ?? ErrorLine("ERR", .notDone, "a malformed response")
+        if error == TransactionStep.unavailable {
+            return fallBack(.noQuorum, or: .error("NOQUORUM", .notDone, line.message))
+        }
+        if line.code == "DISKFULL", desk.featureLevel >= .diskReserve, balance == nil {
+            balance = SpaceBalance()
+            return restart()
+        }
+        // A limit would be exceeded again.
+        guard line.code == "ERR" || group.first.failures > Transaction.failuresMax else {
+            return restart()
+        }
+        end(.error(error == TransactionStep.lost ? "TRYAGAIN" : line.code, .notDone, line.message))
+    }
+
+    func exceed(_ error: Reply) {
+        if group.members.count == 1 { fallBack(.tooLarge, or: error) } else { dissolve() }
+    }
+
+    private func fallBack(_ fallback: AtomicityFallback, or error: Reply) {
+        guard group.first.mayRunUnprotected, !mustBeAtomic else { return end(error) }
+        group.first.session.noteNotAtomic(fallback)
+        group.restart()
+        releaseAll { self.runUnprotected([]) }
+    }
+
+    func restart() {
+        attempts += 1
+        guard attempts < Self.attemptsMax else {
+            return end(
+                .error("TRYAGAIN", .notDone, "the transaction has met others \(attempts) times"))
+        }
+        // Keys that differ from one attempt to the next must not pile up.
+        if group.startedCount > 0 {
+            knownKeys = Array(group.keys.keys.prefix(desk.planner.bounds.keys / 2))
+        }
+        group.restart()
+        releaseAll { [self] in
+            (id, group.keys) = (desk.janitor.nextID(), KeyTable())
+            (written, writtenSize, nowMs, hasBegun) = ([], 0, 0, false)
+            if balance != nil { balance = SpaceBalance() }
+            start()
+        }
+    }
+
+    // MARK: Ending
+
+    /// Returns members that have not started to the scheduler.
+    func dismiss(where isDismissed: (Transaction) -> Bool) {
+        for transaction in group.remove(where: isDismissed) {
+            desk.scheduler.release(transaction, nil)
+        }
+        if !group.members.isEmpty { sender.session = group.first.session.index }
+    }
+
+    /// Discards all writes. Each member runs again alone, so that only the one at fault suffers.
+    func dissolve() {
+        group.restart()
+        releaseAll { self.finish { _ in nil } }
+    }
+
+    /// Discards all writes.
+    func end(_ reply: Reply) { releaseAll { self.finish { _ in reply } } }
+
+    /// - Parameter mayCommit: whether the decision may be a commit.
+    func releaseAll(mayCommit: Bool = false, then next: @escaping () -> Void) {
+        release(heldKeys, mayCommit: mayCommit, then: next)
+    }
+
+    func release(_ keys: [Int], mayCommit: Bool = false, then next: @escaping () -> Void) {
+        guard !keys.isEmpty else { return next() }
+        for key in keys { group.keys.values[key].isHeld = false }
+        send(.release(mayCommit: mayCommit), to: keys) { _ in next() }
+    }
+
+    /// - Parameter reply: nil for a member that is to run again.
+    func finish(_ reply: (TransactionGroup.Member) -> Reply?) {
+        desk.scheduler.remove(self)
+        for member in group.members {
+            member.transaction.isAlone = true
+            desk.scheduler.release(member.transaction, reply(member))
+        }
+    }
+}
