@@ -35,6 +35,19 @@ groups:
         annotations:
           summary: "Martlet node {{ $labels.node }} is unreachable from {{ $value }} other nodes"
           description: If its process runs, check the network between the peer ports.
+      - alert: MartletAtomicityFallback
+        expr: increase(martlet_atomicity_fallbacks_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Transactions on {{ $labels.instance }} were not atomic: {{ $labels.reason }}"
+          description: To have them refused instead, give their keyspace `atomicity=strict`.
+      - alert: MartletTransactionsInDoubt
+        expr: martlet_transactions_in_doubt > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot learn the outcome of {{ $value }} transactions"
+          description: Their strict keys are blocked. Bring the missing nodes back.
       - alert: MartletNoLeader
         expr: max by (job) (martlet_consensus_leader) == 0
         for: 5m

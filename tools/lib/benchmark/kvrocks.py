@@ -24,24 +24,27 @@ def find() -> str:
         f" and set `{VARIABLE}=DIRECTORY/bin/kvrocks`")
 
 
-def start(programs: Untyped, program: str, cache_mebibytes: int) -> Untyped:
-    """One server with a worker per core, which writes its WAL and does not sync it."""
+def start(programs: Untyped, program: str, cache_mebibytes: int, syncs: bool = False) -> Untyped:
+    """One server with a worker per core, which writes its WAL and by default does not sync it."""
     directory = programs.new_directory()
     [port] = serving.free_ports(1)
     process = programs.start(
         [program, "--bind", "127.0.0.1", "--port", port, "--dir", directory / "data",
          "--log-dir", "stdout", "--workers", len(os.sched_getaffinity(0)),
          "--rocksdb.block_cache_size", cache_mebibytes,
-         "--rocksdb.write_options.disable_wal", "no", "--rocksdb.write_options.sync", "no"],
+         "--rocksdb.write_options.disable_wal", "no",
+         "--rocksdb.write_options.sync", "yes" if syncs else "no"],
         directory)
     address = ("127.0.0.1", port)
     serving.wait_until(process, "Kvrocks", lambda: serving.command(address, "PING") == "PONG")
     return serving.System("Kvrocks", [address], [process])
 
 
-def start_replicated(programs: Untyped, program: str, cache_mebibytes: int) -> Untyped:
+def start_replicated(
+    programs: Untyped, program: str, cache_mebibytes: int, syncs: bool = False
+) -> Untyped:
     """A master with two asynchronous replicas. Clients use the master, and all CPU time counts."""
-    master, *replicas = (start(programs, program, cache_mebibytes) for _ in range(3))
+    master, *replicas = (start(programs, program, cache_mebibytes, syncs) for _ in range(3))
     [(host, port)] = master.addresses
     for replica in replicas:
         [address], [process] = replica.addresses, replica.processes

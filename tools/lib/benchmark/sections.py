@@ -274,7 +274,7 @@ SECTIONS = {
     "types": Section(
         "collections beside Kvrocks (on PATH, or $KVROCKS), and cost by size", datatypes.measure),
     "programs": Section(
-        "locks, scripts, transactions, jobs and idle waiters, beside Redis", workloads.measure),
+        "locks, scripts, transactions, jobs and waiters, beside Redis and Kvrocks", workloads.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
     "instructions": Section(
         "instructions a request, beside those recorded and another build's", instructions.measure),

@@ -9,7 +9,9 @@ from collections.abc import Callable
 from typing import Any
 
 from . import report as reports
-from .connection import Command, Connection, encode
+from . import sidekiq, transactions
+from .connection import Command, encode
+from .transactions import connect, cpu_seconds
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -59,16 +61,6 @@ WORKLOADS: dict[str, Callable[[int], Operation]] = {
     "a three-slot transaction": transaction,
     "a job: push, move, acknowledge": job,
 }
-
-
-def cpu_seconds(system: Untyped) -> float:
-    # The identifier that clock_getcpuclockid(3) returns on Linux.
-    return sum(time.clock_gettime(~pid << 3 | 2) for pid in system.pids)
-
-
-def connect(stack: contextlib.ExitStack, system: Untyped, index: int) -> Connection:
-    address = system.addresses[index % len(system.addresses)]
-    return stack.enter_context(contextlib.closing(Connection(address)))
 
 
 def throughput(
@@ -147,6 +139,8 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             for own in zip(*results, strict=True)])
     report.table(["", *names], rows)
 
+    sidekiq.measure(systems, report)
+
     report.paragraph("Median ms of a SET, and from a push to the reply of a waiting BLPOP:")
     rows = []
     for system in systems:
@@ -170,3 +164,6 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             extra < IDLE_SHARE_GOAL)
         rows.append([system.name, *(f"{share:.1%}" for share in shares), verdict])
     report.table(["", "no clients", "blocked", "subscribed", "goal"], rows)
+
+    programs.stop_all()
+    transactions.measure(programs, runner, report)

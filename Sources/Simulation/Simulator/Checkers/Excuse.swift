@@ -7,7 +7,7 @@ enum Excuse: String, CaseIterable {
     case logMajorityLost = "majority of a log lost"
     case nearDeadline = "close to the deadline"
     case tornByFaults = "transaction interrupted by several faults"
-    case tornByRestart = "transaction torn after a crash of all nodes"
+    case tornBeforeIntents = "transaction torn below feature level 4"
     case bulk = "bulk command above the key limit"
     case searchTooLong = "too many orders to search"
     case contextPruned = "causal context pruned"
@@ -60,13 +60,9 @@ enum Excuse: String, CaseIterable {
             ("linearizable.md", "forgetting a majority of a partition's replicas")
         case .nearDeadline:
             ("consistency.md", "Each node decides on expiry by its own copy of the cluster clock")
-        case .tornByFaults: ("transactions.md", "until then clients can see a part of it")
-        case .tornByRestart:
-            (
-                "transactions.md",
-                "After a crash of all nodes, any client can see a part of a transaction"
-            )
-        case .bulk: ("transactions.md", "above 1,024 keys, 16 MiB or 8,192 commands")
+        case .tornByFaults: ("transactions.md", "With `available`, clients can then see a part of a transaction")
+case .tornBeforeIntents: ("upgrading.md", "a crash of several nodes can leave a part of a transaction")
+case .bulk: ("transactions.md", "It exceeds a limit")
         case .searchTooLong: ("internals/testing.md", "The search gives up after 500,000 states.")
         case .contextPruned:
             (

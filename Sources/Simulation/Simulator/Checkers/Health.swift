@@ -9,8 +9,6 @@ struct Health {
     private(set) var healthyUntilNs = UInt64.max
     /// Until then nothing worse had happened than the crash of one node at a time.
     private(set) var isolatedUntilNs = UInt64.max
-    /// When all nodes were first down together.
-    private(set) var allDownNs = UInt64.max
     /// Until then a majority of every partition's replicas had kept its data.
     private(set) var majoritiesUntilNs = UInt64.max
     /// The fewest replicas that a key has had.
@@ -30,7 +28,6 @@ struct Health {
         if isolatedUntilNs < .max || hasCrashes || cluster.nodes.contains(where: \.isRetired) {
             healthyUntilNs = min(healthyUntilNs, sampledNs)
         }
-        if shards.isEmpty { allDownNs = min(allDownNs, sampledNs) }
         for shard in shards {
             replicasMin = min(replicasMin, shard.topology.n, shard.topology.placement.replicaCount)
         }
@@ -52,6 +49,7 @@ extension Cluster {
     var hasTransactions: Bool {
         members.contains {
             $0.process?.sessions.hosts.contains(where: \.desk.hasTransactions) == true
+|| $0.process?.shards.contains { $0.plane.inDoubtCount > 0 } == true
         }
     }
 }

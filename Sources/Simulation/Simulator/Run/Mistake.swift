@@ -104,7 +104,9 @@ enum Mistake: Sendable {
         static let moves = Needs(rawValue: 1 << 36)
         /// Nothing but a `LogScriptDrill`.
         static let logScript = Needs(rawValue: 1 << 37)
-        static let emphases: Needs = [.races, .logs, .jobs]
+        /// Transactions on strict keys under faults.
+static let atomicity = Needs(rawValue: 1 << 50)
+static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -127,8 +129,9 @@ enum Mistake: Sendable {
             [.queues, .streams, .bank]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
-            .tearsAfterRestart:
-            [.transfers]
+            .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision, .reordersGroups:
+[.transfers]
+case .readsYoungValues: [.transfers, .bank]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging: [.locks]
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
@@ -146,14 +149,14 @@ enum Mistake: Sendable {
             .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
-            .waitsAtFormerHome:
-            .races
+            .waitsAtFormerHome, .readsYoungValues, .reordersGroups:
+.races
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
             .forgetsIntents:
             .logs
         case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
-        case .tearsAfterRestart: [.focus, .sessions, .durability, .longRun]
+        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision: .atomicity
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
             .storesRefusedWrites, .publishesOwnExpiry:
             [.focus, .sessions]
@@ -221,7 +224,7 @@ enum Mistake: Sendable {
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
-        case .acknowledgesUnsynced, .tearsAfterRestart: [.blackout]
+        case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision: [.blackout]
         case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
             [.oneWayCut, .cut, .isolation, .crash]

@@ -29,7 +29,10 @@ final class Call {
         (self.form, self.commands, self.token, self.startNs) = (form, commands, token, startNs)
     }
 
-    /// Whether the client may conclude that it has had no effect.
+    /// Whether it needs no reply before its last command, and does not block.
+var mayBePipelined: Bool { [.plain, .multi, .script].contains(form) && commands[0][0].first != "B" }
+
+/// Whether the client may conclude that it has had no effect.
     var isNotDone: Bool { end?.reply == .nullArray || end?.reply.errorLine?.outcome == .notDone }
 
     /// Whether it may take effect at any time, or never.

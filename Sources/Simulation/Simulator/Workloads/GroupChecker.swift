@@ -50,8 +50,8 @@ struct GroupChecker {
 
     /// Whether the call has more keys than this run's bulk commands keep atomic.
     private func isBulk(_ call: Call, in group: KeyGroup) -> Bool {
-        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable,
-            call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
+        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable, plan.workloads?.isStrict != true,
+call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
         else { return false }
         return group.keys.count(where: call.commands.joined().contains) > keysMax
     }
@@ -66,10 +66,9 @@ struct GroupChecker {
         guard group.mode != .linearizable, endNs >= scene.health.isolatedUntilNs,
             scene.health.isolatedUntilNs < .max
         else { return nil }
-        guard endNs >= scene.health.allDownNs, scene.health.allDownNs < .max else {
-            return .tornByFaults
-        }
-        return injected(.tearsAfterRestart) ? nil : .tornByRestart
+        guard plan.options.featureLevel >= .intents else { return .tornBeforeIntents }
+guard plan.workloads?.isStrict == true else { return .tornByFaults }
+return nil
     }
 
     /// Whoever reads all accounts at once finds their sum unchanged.
