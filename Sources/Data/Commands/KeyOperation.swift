@@ -27,8 +27,7 @@ struct KeyOperation: Sendable {
         static let searchesCollection = Traits(rawValue: 1 << 6)
         /// Takes its key's lock in every consistency mode.
         static let alwaysLocks = Traits(rawValue: 1 << 7)
-        /// Writes members that are present, and replies with the number of new ones.
-        static let rewritesMembers = Traits(rawValue: 1 << 8)
+
     }
 
     let kind: Operation.Kind

@@ -134,12 +134,6 @@ public enum Operation: Sendable, Equatable {
         if case .step(let step) = self { step } else { nil }
     }
 
-    /// Whether its write, by this reply, only serves to win over a concurrent removal.
-    public func isRedundant(_ reply: Reply) -> Bool {
-        guard traits.contains(.rewritesMembers), case .integer(0) = reply else { return false }
-        return true
-    }
-
     /// Whether it is the commands of a `MULTI` block.
     public var isTransaction: Bool {
         if case .transaction = engineOperation { true } else { false }

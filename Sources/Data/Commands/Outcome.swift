@@ -7,7 +7,11 @@ public struct Outcome: Sendable, Equatable {
     /// Nil if nothing changes: then nothing needs to be replicated.
     public var mutation: Mutation?
 
-    public init(_ reply: Reply, _ mutation: Mutation? = nil) {
+    /// Whether the write changes no value, and only serves to win over a concurrent removal.
+    public let isRedundant: Bool
+
+    public init(_ reply: Reply, _ mutation: Mutation? = nil, isRedundant: Bool = false) {
+        self.isRedundant = isRedundant
         self.reply = reply
         self.mutation = mutation
     }

@@ -106,10 +106,7 @@ internal import MartletSimulator
         }
         let result = try simulate(first.seed, options, eventsMax: options.events)
         Output.write("\n" + Report.text(of: result))
-        let drill =
-            options.wantsRaces
-            ? " --races"
-            : options.wantsLogs ? " --linearizable" : options.wantsQueries ? " --queries" : ""
-        Output.write("again: martlet-sim --seed \(first.seed)\(drill)\n")
+        let flag = options.emphasis.map { " " + $0 } ?? ""
+        Output.write("again: martlet-sim --seed \(first.seed)\(flag)\n")
     }
 }

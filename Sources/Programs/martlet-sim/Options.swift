@@ -23,12 +23,8 @@ struct Options: Sendable, Equatable {
     var wantsBugs = false
     /// Whether a pair of faults and actions that no run exercised is a failure.
     var wantsAllPairs = false
-    /// Run only each seed's races in a healthy cluster.
-    var wantsRaces = false
-    /// Run only sessions on linearizable keys.
-    var wantsLogs = false
-    /// Run only cluster-wide jobs.
-    var wantsQueries = false
+    /// The flag that limits the runs to some workloads.
+    var emphasis: String?
     /// The one deliberate bug to hunt for.
     var bug: String?
     /// The file with the seeds that last found each bug.
@@ -60,6 +56,7 @@ struct Options: Sendable, Equatable {
           --linearizable    only use linearizable keys under faults, and check that the
                             histories are strictly serializable
           --queries         only run cluster-wide jobs under faults, and check their results
+          --atomicity       only run transactions on strict keys under faults
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
@@ -123,9 +120,7 @@ struct Options: Sendable, Equatable {
         case "--trace": wantsTrace = true
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
-        case "--races": wantsRaces = true
-        case "--linearizable": wantsLogs = true
-        case "--queries": wantsQueries = true
+        case _ where Self.emphases.contains(name): emphasis = name
         case "--all-pairs": wantsAllPairs = true
         case "--help", "-h": wantsHelp = true
         case "--version": wantsVersion = true
@@ -164,12 +159,8 @@ struct Options: Sendable, Equatable {
             ("--bugs", "--seconds"), ("--bug", "--bugs"),
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
-            ("--record", "--seed"), ("--record", "--kind"), ("--races", "--bugs"),
-            ("--races", "--bug"), ("--races", "--all-pairs"), ("--linearizable", "--races"),
-            ("--linearizable", "--bugs"), ("--linearizable", "--bug"),
-            ("--linearizable", "--all-pairs"), ("--queries", "--races"), ("--queries", "--bug"),
-            ("--queries", "--linearizable"), ("--queries", "--bugs"), ("--queries", "--all-pairs"),
-        ] where given.contains(one) && given.contains(other) {
+            ("--record", "--seed"), ("--record", "--kind"),
+        ] + emphasisConflicts where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
         if recordPath != nil, !wantsBugs { throw .usage("'--record' needs '--bugs' or '--bug'") }
@@ -194,12 +185,23 @@ struct Options: Sendable, Equatable {
 }
 
 extension Options {
+    private static let emphases = ["--races", "--linearizable", "--queries", "--atomicity"]
+
+    private var emphasisConflicts: [(String, String)] {
+        guard let emphasis else { return [] }
+        return (Self.emphases + ["--bugs", "--bug", "--all-pairs"]).filter { $0 != emphasis }.map {
+            (emphasis, $0)
+        }
+    }
+
     /// Runs a seed without an injected bug.
     func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
-        if wantsLogs { return try SimulationResult(logging: seed, eventsMax: eventsMax) }
-        if wantsQueries { return try SimulationResult(querying: seed, eventsMax: eventsMax) }
-        return wantsRaces
-            ? try SimulationResult(racing: seed, eventsMax: eventsMax)
-            : try SimulationResult(running: seed, eventsMax: eventsMax)
+        switch emphasis {
+        case "--races": try SimulationResult(racing: seed, eventsMax: eventsMax)
+        case "--linearizable": try SimulationResult(logging: seed, eventsMax: eventsMax)
+        case "--queries": try SimulationResult(querying: seed, eventsMax: eventsMax)
+        case "--atomicity": try SimulationResult(transacting: seed, eventsMax: eventsMax)
+        default: try SimulationResult(running: seed, eventsMax: eventsMax)
+        }
     }
 }

@@ -35,8 +35,9 @@ import Testing
         return try ask([["EVAL", script, "0"]], cluster)
     }
 
-    @Test func `a commit without a decision record outlasts an overload`() throws {
-        let cluster = try makeCluster { $0.bounds.writeBytes = 300 }
+    @Test(arguments: [FeatureLevel.collections, .intents])
+    func `a large commit outlasts an overload`(level: FeatureLevel) throws {
+        let cluster = try makeCluster { ($0.bounds.writeBytes, $0.featureLevel) = (300, level) }
         let keys = (0..<18).map { "k\($0)" }
         #expect(try !grow(keys, to: 1 << 20, cluster).isError)
         for key in keys { #expect(try ask([["EXISTS", key]], cluster) == .integer(1)) }

@@ -1,4 +1,5 @@
 import MartletEngine
+import MartletMembership
 import MartletPlacement
 import MartletRESP
 import Testing
@@ -39,7 +40,8 @@ import Testing
     }
 
     private static func plan(
-        _ lines: [String], watching: [String] = [], mode: ConsistencyMode = .ordered
+        _ lines: [String], watching: [String] = [], mode: ConsistencyMode = .ordered,
+        level: FeatureLevel = .collections
     ) -> BlockPlan {
         let commands = lines.map(words).map {
             QueuedTransaction.Command(
@@ -49,7 +51,7 @@ import Testing
         let watches = watching.map { (TransactionKey(Array($0.utf8), in: .zero), Int64(0)) }
         return BlockPlan(
             BlockPlan.Input(commands: commands, watches: watches),
-            RequestPlanner(hasLinearizableKeys: mode == .linearizable) { _ in mode })
+            RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: level) { _ in mode })
     }
 
     private static func describe(_ plan: BlockPlan) -> String {
@@ -140,7 +142,7 @@ import Testing
                     let script: TransactionScript
                     switch Self.plan(lines, watching: ["x"], mode: mode) {
                     case .whole(let whole): script = whole
-                    case .inParts(let parts, _):
+                    case .inParts(let parts, _, _):
                         #expect(mode == .ordered && ["dget", "dexport"].contains(spec.name))
                         script = parts
                     case .refused:
@@ -189,6 +191,7 @@ import Testing
     @Test func `size does not weaken WATCH or a linearizable key`() {
         let lines = (0..<1100).map { "set k\($0) 1" }
         #expect(Self.describe(Self.plan(lines)) == "in parts")
+        #expect(Self.describe(Self.plan(lines, level: .intents)) == "\(Array(0..<1100))")
         #expect(Self.describe(Self.plan(lines, watching: ["a"])) == "\(Array(0..<1100))")
         #expect(Self.describe(Self.plan(lines, mode: .linearizable)) == "\(Array(0..<1100))")
         let huge = "del " + (0...16_384).map(String.init).joined(separator: " ")
@@ -213,8 +216,10 @@ import Testing
             Issue.record("\(head) is no multi-key command")
             return
         }
-        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable) { _ in mode }
-            .plan(command, ArgumentList(words), size: 0, in: .zero)
+        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: .collections) {
+            _ in mode
+        }
+        .plan(command, ArgumentList(words), size: 0, in: .zero)
         #expect((Mirror(reflecting: plan).children.first?.label ?? "\(plan)") == expected)
     }
 }

@@ -1,4 +1,5 @@
 import MartletCommands
+import MartletEngine
 import MartletEssentials
 import MartletPlacement
 import MartletRESP
@@ -10,19 +11,17 @@ import Testing
 @Suite struct RecoveryTests {
     @Test(arguments: [Reply.integer(1), .error("NOQUORUM", .notDone, "a replica is down")])
     func `a patch is given up only when no replica has its base`(read: Reply) throws {
-        var janitor = TransactionJanitor(
-            node: NodeNumber(rawValue: 1), run: 1, loop: 0, sweeps: false)
-        let id = janitor.nextID()
-        janitor.note(.recover(id))
-        var plan = janitor.due(nowNs: 0)[0].plan
-        let write = TransactionDecision.Write(key: TransactionKey([1], in: .zero), record: [2])
-        let record = try #require(TransactionDecision.propose([write], for: id).arguments.last)
-        var result: Reply?
-        for replies in [
-            [], [.bulk(record)], [TransactionStep.lost], [read], [TransactionStep.lost],
-        ] where result == nil {
-            if case .finished(let reply) = plan.advance(replies: replies) { result = reply }
+        try SessionHarness.run { harness in
+            harness.storedIntents = [.init(key: ObjectKey(Array("k".utf8)), record: [2])]
+            harness.desk.recover(harness.desk.janitor.nextID())
+            harness.desk.ticked()
+            for reply in [.bulk([]), TransactionStep.lost, read, TransactionStep.lost] {
+                if let key = harness.requestedKeys.first { try harness.answer(key, reply) }
+            }
+            let isResolved = harness.events.contains {
+                if case .transactionRecovered(_, .resolved) = $0 { true } else { false }
+            }
+            #expect(isResolved == !read.isError)
         }
-        #expect(result == (read.isError ? read : .ok))
     }
 }

@@ -138,7 +138,7 @@ import Testing
                 [
                     "prefix": "\u{FFFD}a b", "prefix_hex": "ff612062", "r": 1, "w": "QUORUM",
                     "pr": nil, "pw": nil, "dw": nil, "n": nil,
-                    "doubt": .string(doubt), "mode": nil,
+                    "doubt": .string(doubt), "mode": nil, "atomicity": nil,
                 ]
             ])
         let unset = ask("DELETE", "/v1/keyspaces?prefix=%FF", headers: jsonType, body: "{}")
@@ -153,10 +153,20 @@ import Testing
     @Test(
         arguments: [
             ("", "{}", "missing parameter 'prefix': use /v1/keyspaces?prefix=…"),
-            ("?prefix=a", "{}", "the body must set at least one of n, r, w, pr, pw, dw or mode"),
-            ("?prefix=a", "[1]", "the body must set at least one of n, r, w, pr, pw, dw or mode"),
+            (
+                "?prefix=a", "{}",
+                "the body must set at least one of n, r, w, pr, pw, dw, mode or atomicity"
+            ),
+            ("?prefix=a", #"{"atomicity": 1}"#, "'atomicity' must be strict, available or DEFAULT"),
+            (
+                "?prefix=a", "[1]",
+                "the body must set at least one of n, r, w, pr, pw, dw, mode or atomicity"
+            ),
             ("?prefix=a", "{", nil),
-            ("?prefix=a", #"{"x": 3}"#, "unknown field 'x': use n, r, w, pr, pw, dw or mode"),
+            (
+                "?prefix=a", #"{"x": 3}"#,
+                "unknown field 'x': use n, r, w, pr, pw, dw, mode or atomicity"
+            ),
             (
                 "?prefix=a", #"{"mode": 1}"#,
                 "'mode' must be ordered, available, linearizable or DEFAULT"

@@ -467,11 +467,11 @@ import Testing
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],
-                "expected n=, r=, w=, pr=, pw=, dw= or mode=, not 'x=3'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],
-                "expected n=, r=, w=, pr=, pw=, dw= or mode=, not 'r'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not 'r'"
             ),
             (["keyspace", "set", "a:", "r=1", "r=2"], "'r' is given twice"),
             (["ring", "--tables"], "unknown argument '--tables'"),

@@ -19,7 +19,7 @@ import Testing
         {"epoch":4,"n":3,"keyspaces":[\
         {"prefix":"b\\u001b","prefix_hex":"621b","r":null,"w":"ALL","pr":null,"pw":"QUORUM","dw":null},\
         {"prefix":"cache: ","prefix_hex":"","r":1,"w":1,"pr":null,"pw":0,"dw":null,"n":2,\
-        "mode":"available"}]}
+        "mode":"available","atomicity":"strict"}]}
         """
 
     @Test func `the list is a table, in which - is left to the nodes`() {
@@ -27,9 +27,9 @@ import Testing
         #expect(result.request.hasPrefix("GET /v1/keyspaces HTTP/1.1\r\n"))
         #expect(
             result.outcome.output == """
-                prefix   r    w  pr      pw  dw  n       mode
-                b\\u{1b}  -  ALL   -  QUORUM   -  -          -
-                cache:   1    1   -       0   -  2  available
+                prefix   r    w  pr      pw  dw  n       mode  atomicity
+                b\\u{1b}  -  ALL   -  QUORUM   -  -          -          -
+                cache:   1    1   -       0   -  2  available     strict
                 All other keys use each node's settings.
 
                 """)

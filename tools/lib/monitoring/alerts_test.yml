@@ -9,6 +9,14 @@ tests:
         values: 1x19 0
       - series: 'up{job="martlet-bad"}'
         values: 0x20
+      - series: 'martlet_atomicity_fallbacks_total{job="martlet-good", reason="no_quorum"}'
+        values: 3x20
+      - series: 'martlet_atomicity_fallbacks_total{job="martlet-bad", reason="no_quorum"}'
+        values: 0+1x20
+      - series: 'martlet_transactions_in_doubt{job="martlet-good"}'
+        values: 0x19 1
+      - series: 'martlet_transactions_in_doubt{job="martlet-bad"}'
+        values: 1x20
       - series: 'martlet_ready{job="martlet-good"}'
         values: 1x17 0x2
       - series: 'martlet_ready{job="martlet-bad"}'
@@ -142,6 +150,12 @@ tests:
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletPeerUnreachable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletAtomicityFallback", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletTransactionsInDoubt", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletNoLeader", alertstate="firing"})

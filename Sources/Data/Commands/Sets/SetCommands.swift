@@ -88,12 +88,14 @@ enum SetCommands {
     private static func add(_ arguments: ArgumentList) -> KeyOperation {
         let members = arguments.arguments(from: 2)
         return KeyOperation(
-            .readModifyWrite, payloadSize: arguments.size(from: 2), traits: .rewritesMembers
+            .readModifyWrite, payloadSize: arguments.size(from: 2)
         ) {
             input throws(CommandFailure) in
             let set = try input.set() ?? .empty
             let added = Set(members.lazy.filter { !set.contains($0) })
-            return Outcome(.integer(Int64(added.count)), .edit(.set(members.map { .add($0) })))
+            return Outcome(
+                .integer(Int64(added.count)), .edit(.set(members.map { .add($0) })),
+                isRedundant: added.isEmpty)
         }
     }
 

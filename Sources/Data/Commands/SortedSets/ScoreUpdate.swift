@@ -100,15 +100,17 @@ struct ScoreUpdate: Sendable {
         // A command may name a member twice.
         var assigned: [[UInt8]: Double] = [:]
         var edits: [SortedSetEdit] = []
-        var count: Int64 = 0
+        var (count, isRedundant) = (Int64(0), true)
         for new in members {
             let old = assigned[new.member] ?? set.score(of: new.member)
             guard allows(new.score, replacing: old) else { continue }
             if old == nil || countsChanges && old != new.score { count += 1 }
+            if old != new.score { isRedundant = false }
             if members.count > 1 { assigned[new.member] = new.score }
             edits.append(.set(new.member, score: new.score.asStoredScore))
         }
-        return Outcome(.integer(count), edits.isEmpty ? nil : .edit(.sortedSet(edits)))
+        guard !edits.isEmpty else { return Outcome(.integer(0)) }
+        return Outcome(.integer(count), .edit(.sortedSet(edits)), isRedundant: isRedundant)
     }
 }
 

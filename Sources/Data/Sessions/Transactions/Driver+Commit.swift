@@ -8,7 +8,7 @@ internal import MartletRecords
 /// then is any of them written. Each shorter way says why it is atomic too.
 extension Driver {
     private static let retriesMax = 3
-    /// Without a decision nobody else can finish the commit, so the driver outlasts an overload.
+    /// Recovery would only add to an overload, so the driver outlasts it.
     private static let overloadRetriesMax = 600
     private static let overloadPauseMs: UInt64 = 50
     /// Of one RocksDB batch, which holds the loop.
@@ -164,11 +164,11 @@ extension Driver {
                 return releaseAll(mayCommit: true) { self.finish(\.result) }
             }
             let (rest, retries) = (failed.map(\.key), failed.count < keys.count ? 1 : retries + 1)
-            if !hasDecision, retries <= Self.overloadRetriesMax,
+            if retries <= Self.overloadRetriesMax,
                 failed.contains(where: { $1.errorLine?.code == "OVERLOADED" })
             {
                 return desk.loop.after(ms: Self.overloadPauseMs) {
-                    self.write(rest, hasDecision: false, retries: retries)
+                    self.write(rest, hasDecision: hasDecision, retries: retries)
                 }
             }
             // Storing a record again changes nothing.

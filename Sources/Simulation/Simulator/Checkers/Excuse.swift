@@ -60,9 +60,11 @@ enum Excuse: String, CaseIterable {
             ("linearizable.md", "forgetting a majority of a partition's replicas")
         case .nearDeadline:
             ("consistency.md", "Each node decides on expiry by its own copy of the cluster clock")
-        case .tornByFaults: ("transactions.md", "With `available`, clients can then see a part of a transaction")
-case .tornBeforeIntents: ("upgrading.md", "a crash of several nodes can leave a part of a transaction")
-case .bulk: ("transactions.md", "It exceeds a limit")
+        case .tornByFaults:
+            ("transactions.md", "With `available`, clients can then see a part of a transaction")
+        case .tornBeforeIntents:
+            ("upgrading.md", "a crash of several nodes can leave a part of a transaction")
+        case .bulk: ("transactions.md", "It exceeds a limit")
         case .searchTooLong: ("internals/testing.md", "The search gives up after 500,000 states.")
         case .contextPruned:
             (

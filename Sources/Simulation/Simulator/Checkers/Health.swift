@@ -49,7 +49,7 @@ extension Cluster {
     var hasTransactions: Bool {
         members.contains {
             $0.process?.sessions.hosts.contains(where: \.desk.hasTransactions) == true
-|| $0.process?.shards.contains { $0.plane.inDoubtCount > 0 } == true
+                || $0.process?.shards.contains { $0.plane.inDoubtCount > 0 } == true
         }
     }
 }

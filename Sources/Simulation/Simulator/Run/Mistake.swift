@@ -105,8 +105,8 @@ enum Mistake: Sendable {
         /// Nothing but a `LogScriptDrill`.
         static let logScript = Needs(rawValue: 1 << 37)
         /// Transactions on strict keys under faults.
-static let atomicity = Needs(rawValue: 1 << 50)
-static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
+        static let atomicity = Needs(rawValue: 1 << 50)
+        static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
 
         /// Which of the quorums that a plan chooses from; nil for any.
         var kindOfQuorums: Int? {
@@ -129,9 +129,10 @@ static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
             [.queues, .streams, .bank]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
-            .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision, .reordersGroups:
-[.transfers]
-case .readsYoungValues: [.transfers, .bank]
+            .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
+            .reordersGroups:
+            [.transfers]
+        case .readsYoungValues: [.transfers, .bank]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging: [.locks]
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
@@ -150,13 +151,14 @@ case .readsYoungValues: [.transfers, .bank]
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome, .readsYoungValues, .reordersGroups:
-.races
+            .races
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
             .forgetsIntents:
             .logs
         case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
-        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision: .atomicity
+        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
+            .atomicity
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
             .storesRefusedWrites, .publishesOwnExpiry:
             [.focus, .sessions]
@@ -224,7 +226,9 @@ case .readsYoungValues: [.transfers, .bank]
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
-        case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision: [.blackout]
+        case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly,
+            .commitsWithoutDecision:
+            [.blackout]
         case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
             [.oneWayCut, .cut, .isolation, .crash]

@@ -24,7 +24,7 @@ extension Plan {
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {
         workloads = SessionPlan(&random)
-workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)
+        workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)
         options.keyEventClasses = [.keyeventChannel, .expired]
         // A transaction takes several round trips, and waits for others.
         options.consistency.timeoutMs = 1000
@@ -89,13 +89,13 @@ workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)
             if random.oneIn(6) { return drawHealthyLogs(&random) }
         }
         if mistake.needs.contains(.atomicity) {
-options.acknowledgesDurable = true
-workloads?.features = mistake.features ?? [.transfers, .pairs]
-workloads?.modes = [.ordered]
-workloads?.isStrict = true
-}
-if !random.oneIn(4) {
-(options.nodes, options.n) = (max(options.nodes, 3), max(options.n, 3))
+            options.acknowledgesDurable = true
+            workloads?.features = mistake.features ?? [.transfers, .pairs]
+            workloads?.modes = [.ordered]
+            workloads?.isStrict = true
+        }
+        if !random.oneIn(4) {
+            (options.nodes, options.n) = (max(options.nodes, 3), max(options.n, 3))
         }
         let pool: [Fault] = [
             .crash, .powerLoss, .blackout, .pause, .cut, .isolation, .oneWayCut, .clockJump,

@@ -53,7 +53,8 @@ extension PlantedBug {
         case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.strictlySerializable]
-        case .readsYoungValues, .reordersGroups, .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
+        case .readsYoungValues, .reordersGroups, .readsPassTransactions, .transactionsAlwaysWait,
+            .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic, .strictlySerializable, .locksInTime]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
@@ -64,7 +65,8 @@ extension PlantedBug {
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
         case .hidesScriptWrites, .storesRefusedWrites: [.refusalsHold]
         case .publishesOwnExpiry, .purgesHeldKeys: [.renewedKeysStay]
-        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision: [.transactionsAtomic]
+        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
+            [.transactionsAtomic]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

@@ -291,11 +291,11 @@ public struct PlantedBug: Sendable {
         case .publishesOwnExpiry: ("a stale replica publishes an expiry", 1000)
         case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)
         case .tearsAfterRestart: ("intents are not loaded after a crash", 1000)
-case .dropsIntents: ("an intent is dropped without its decision", 1000)
-case .forgetsDecisionEarly: ("a decision is removed before its writes", 1000)
-case .commitsWithoutDecision: ("replicated keys commit without a decision", 1000)
-case .readsYoungValues: ("a read without locks mixes two states", 300)
-case .reordersGroups: ("transactions of a group interleave", 300)
+        case .dropsIntents: ("an intent is dropped without its decision", 1000)
+        case .forgetsDecisionEarly: ("a decision is removed before its writes", 1000)
+        case .commitsWithoutDecision: ("replicated keys commit without a decision", 1000)
+        case .readsYoungValues: ("a read without locks mixes two states", 300)
+        case .reordersGroups: ("transactions of a group interleave", 300)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

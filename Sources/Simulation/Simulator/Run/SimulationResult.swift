@@ -23,7 +23,7 @@ public struct SimulationResult: Sendable {
         // In the full mix few calls meet on one key, and time limits cannot be checked.
         let emphasis: Mistake.Needs? =
             RunKind(of: seed) == .data
-            ? [.races, .logs, nil, nil, nil, nil, nil][Int(seed % 7)] : nil
+            ? [.races, .logs, .atomicity, nil, nil, nil, nil][Int(seed % 7)] : nil
         try self.init(
             running: seed, with: emphasis.map(Mistake.emphasis) ?? .none, eventsMax: eventsMax)
     }
@@ -36,6 +36,11 @@ public struct SimulationResult: Sendable {
     /// Runs only sessions on linearizable keys.
     public init(logging seed: UInt64, eventsMax: Int = 0) throws {
         try self.init(running: seed, with: .emphasis(.logs), eventsMax: eventsMax)
+    }
+
+    /// Runs only transactions on strict keys.
+    public init(transacting seed: UInt64, eventsMax: Int = 0) throws {
+        try self.init(running: seed, with: .emphasis(.atomicity), eventsMax: eventsMax)
     }
 
     /// Runs only cluster-wide jobs.

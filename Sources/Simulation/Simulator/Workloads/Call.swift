@@ -30,9 +30,11 @@ final class Call {
     }
 
     /// Whether it needs no reply before its last command, and does not block.
-var mayBePipelined: Bool { [.plain, .multi, .script].contains(form) && commands[0][0].first != "B" }
+    var mayBePipelined: Bool {
+        [.plain, .multi, .script].contains(form) && commands[0][0].first != "B"
+    }
 
-/// Whether the client may conclude that it has had no effect.
+    /// Whether the client may conclude that it has had no effect.
     var isNotDone: Bool { end?.reply == .nullArray || end?.reply.errorLine?.outcome == .notDone }
 
     /// Whether it may take effect at any time, or never.

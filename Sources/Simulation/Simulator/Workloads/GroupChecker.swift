@@ -50,8 +50,9 @@ struct GroupChecker {
 
     /// Whether the call has more keys than this run's bulk commands keep atomic.
     private func isBulk(_ call: Call, in group: KeyGroup) -> Bool {
-        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable, plan.workloads?.isStrict != true,
-call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
+        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable,
+            plan.workloads?.isStrict != true,
+            call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
         else { return false }
         return group.keys.count(where: call.commands.joined().contains) > keysMax
     }
@@ -67,8 +68,8 @@ call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
             scene.health.isolatedUntilNs < .max
         else { return nil }
         guard plan.options.featureLevel >= .intents else { return .tornBeforeIntents }
-guard plan.workloads?.isStrict == true else { return .tornByFaults }
-return nil
+        guard plan.workloads?.isStrict == true else { return .tornByFaults }
+        return nil
     }
 
     /// Whoever reads all accounts at once finds their sum unchanged.

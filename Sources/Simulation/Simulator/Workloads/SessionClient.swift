@@ -65,21 +65,24 @@ final class SessionClient {
     }
 
     /// Sends several calls at once. All end with the last reply.
-func pipeline(_ calls: [Call], in group: KeyGroup) {
-group.calls += calls
-let parts = calls.map { call in
-call.form == .multi ? [["MULTI"]] + call.commands + [["EXEC"]] : call.form == .script ? [["EVAL", Text.show(call.commands), "1", call.commands[0][1]]] : call.commands
-}
-send(Array(parts.joined())) { [unowned self] _ in
-var count = 0
-for (call, part) in zip(calls, parts) {
-count += part.count
-call.end = connection.map { (cluster.timeNs, $0.answered[count - 1].reply) }
-}
-}
-}
+    func pipeline(_ calls: [Call], in group: KeyGroup) {
+        group.calls += calls
+        let parts = calls.map { call in
+            call.form == .multi
+                ? [["MULTI"]] + call.commands + [["EXEC"]]
+                : call.form == .script
+                    ? [["EVAL", Text.show(call.commands), "1", call.commands[0][1]]] : call.commands
+        }
+        send(Array(parts.joined())) { [unowned self] _ in
+            var count = 0
+            for (call, part) in zip(calls, parts) {
+                count += part.count
+                call.end = connection.map { (cluster.timeNs, $0.answered[count - 1].reply) }
+            }
+        }
+    }
 
-/// If `EXEC` succeeds, the read and the block must have been one atomic step.
+    /// If `EXEC` succeeds, the read and the block must have been one atomic step.
     private func compareAndSet(_ commands: [[String]], _ end: @escaping (Reply) -> Void) {
         send([["WATCH", commands[0][1]], commands[0]]) { [unowned self] value in
             guard connection?.answered.contains(where: \.reply.isError) == false else {

@@ -17,8 +17,8 @@ struct SessionPlan {
     var changesModes = false
     /// Whether jobs read one replica.
     var hasFastJobs = false
-/// Whether the ordered keys have `atomicity=strict`.
-var isStrict = false
+    /// Whether the ordered keys have `atomicity=strict`.
+    var isStrict = false
 
     init(_ random: inout SeededRandom) {
         features = Array(
@@ -58,10 +58,11 @@ final class SessionWorkloads {
     /// Creates a keyspace for each mode other than the nodes' own.
     func setUp() {
         for mode in plan.modes where mode != cluster.options.mode || plan.isStrict {
-let atomicity: Keyspace.Atomicity? = plan.isStrict && mode == .ordered ? .strict : nil
+            let atomicity: Keyspace.Atomicity? = plan.isStrict && mode == .ordered ? .strict : nil
             let prefix = Array(KeyGroup.prefix(of: mode).utf8)
             cluster.governance.propose(
-                .setKeyspace(prefix: prefix, Quorums(), mode: .mode(mode), atomicity: atomicity), at: 1)
+                .setKeyspace(prefix: prefix, Quorums(), mode: .mode(mode), atomicity: atomicity),
+                at: 1)
             let isReady = wait {
                 cluster.members.flatMap { $0.process?.shards ?? [] }.allSatisfy {
                     $0.topology.keyspaces[prefix] != nil && $0.topology.linearizable.change == nil
@@ -97,11 +98,13 @@ let atomicity: Keyspace.Atomicity? = plan.isStrict && mode == .ordered ? .strict
 
     /// Some calls follow the last reply at once, while other replicas are still catching up.
     private func call(_ group: KeyGroup, by client: SessionClient, _ random: inout SeededRandom) {
-        if random.oneIn(6), case let calls = (0..<3).map({ _ in drawCall(in: group, &random) }), calls.allSatisfy(\.mayBePipelined) {
-return client.pipeline(calls, in: group)
-}
-let seed = random.next()
-client.make(drawCall(in: group, &random), in: group) { [unowned self, unowned client] in
+        if random.oneIn(6), case let calls = (0..<3).map({ _ in drawCall(in: group, &random) }),
+            calls.allSatisfy(\.mayBePipelined)
+        {
+            return client.pipeline(calls, in: group)
+        }
+        let seed = random.next()
+        client.make(drawCall(in: group, &random), in: group) { [unowned self, unowned client] in
             var random = SeededRandom(seed: seed)
             if random.oneIn(2), !group.isFull { call(group, by: client, &random) }
         }

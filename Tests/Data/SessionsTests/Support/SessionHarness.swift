@@ -47,6 +47,7 @@ final class SessionHarness: ClientHost {
         var settings = SessionSettings()
         settings.consistencyMode = .available
         desk.configure(settings)
+        desk.follow(desk.rules)
     }
 
     private func stop() {

@@ -92,7 +92,7 @@ enum Evaluator {
             }
             let outcome = request.operation.evaluate(input)
             guard let mutation = outcome.mutation,
-                !request.operation.isRedundant(outcome.reply) || mayMissWrites(request, &context)
+                !outcome.isRedundant || mayMissWrites(request, &context)
             else {
                 return .reply(outcome.reply, isFound: input.exists)
             }

@@ -1,0 +1,107 @@
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import MartletSessions
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+/// All of a transaction or none survives any crash.
+@Suite struct IntentTests {
+    @Test(arguments: [[2, 3], [1, 3], [4, 5, 2, 3]])
+    func `a crash of all nodes at any moment keeps a bank's total`(returning: [Int]) throws {
+        var outcomes: Set<String> = []
+        for step in 0..<30 {
+            let test = try SessionCluster(nodes: returning.count + 1) { $0.shards = 2 }
+            let all = 1...returning.count + 1
+            try test.ask("MSET a 10 b 10")
+            try test.send("MULTI; DECRBY a 3; INCRBY b 3; EXEC")
+            test.cluster.wait(ms: UInt64(2 * step))
+            for node in all { test.cluster.crash(node, losesPower: step % 2 == 0) }
+            // The intents of one record are then on several shards.
+            for node in all { test.cluster[node].shards = 3 }
+            for node in returning { test.cluster.start(node) }
+            test.cluster.wait(ms: 50)
+            #expect(try !test.ask("[GET a, GET b, SET a $0-1, SET b $1+1]", at: 3).isError)
+            for node in all where !returning.contains(node) { test.cluster.start(node) }
+            test.cluster.wait(ms: 2000)
+            outcomes.insert(try test.ask("MGET a b").strings.joined(separator: " "))
+            for node in all {
+                #expect(
+                    test.cluster[node].disk.scan(
+                        .meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited
+                    ).records.isEmpty)
+            }
+        }
+        #expect(outcomes == ["9 11", "6 14"])
+    }
+
+    @Test(arguments: [Keyspace.Atomicity.strict, .available])
+    func `without its decision a strict key stays blocked, and another continues and is counted`(
+        atomicity: Keyspace.Atomicity
+    ) throws {
+        let test = try SessionCluster(nodes: 5)
+        test.setKeyspace("k", atomicity)
+        let other = "k0"
+        let up = test.replicas(other)
+        let first = try #require(test.keys { $0.count(where: up.contains) == 1 }.first)
+        let down = (1...5).filter { !up.contains($0) }
+        try test.send("MSET \(first) 1 \(other) 1", at: down[0])
+        for _ in 0..<1000
+        where try !up.allSatisfy({
+            try test.plane($0).coordination.intents.contains(ObjectKey(Array(other.utf8)))
+        }) {
+            test.cluster.run(untilNs: test.cluster.timeNs + 100_000)
+        }
+        for node in down { test.cluster.crash(node, losesPower: false) }
+        test.cluster.wait(ms: 6000)
+        #expect(
+            try test.ask("GET \(other)", at: up[0]).errorLine?.code
+                == (atomicity == .strict ? "NOQUORUM" : nil))
+        #expect(try test.plane(up[0]).counters.bypassedIntents == (atomicity == .strict ? 0 : 1))
+        for node in down { test.cluster.start(node) }
+        test.cluster.wait(ms: 5000)
+        #expect(try test.ask("MGET \(first) \(other)") == .array([.null, .null]))
+        #expect(!test.cluster.hasTransactions)
+    }
+
+    @Test func `strict keys are refused where others run key by key`() throws {
+        let test = try SessionCluster(nodes: 5)
+        test.setKeyspace("s", .strict)
+        let nodes = test.replicas("{a}")
+        for node in nodes.suffix(2) { test.cluster.crash(node, losesPower: false) }
+        test.cluster.wait(ms: 100)
+        for text in [
+            "MSET s{a} 1 t{a} 1", "MULTI; SET s{a} 1; SET t{a} 1; EXEC",
+            "MULTI; SET s{a} 1; DGET u; EXEC",
+        ] {
+            #expect(try test.ask(text, at: nodes[0]).errorLine?.outcome == .notDone)
+        }
+        #expect(try test.ask("MSET t{a} 1 u{a} 1", at: nodes[0]) == .ok)
+        #expect(try test.statistics(nodes[0]).fallbacks == [.noQuorum: 1])
+    }
+
+    @Test func `a transaction needs no replicas but those of its keys`() throws {
+        let test = try SessionCluster(nodes: 5) { $0.comparesTrees = true }
+        test.setKeyspace("k", mode: .linearizable)
+        let up = test.replicas("k0")
+        let keys = test.keys { Set($0) == Set(up) }
+        for node in 1...5 where !up.contains(node) { test.cluster.crash(node, losesPower: false) }
+        test.cluster.wait(ms: 2000)
+        for (index, key) in keys.dropFirst().enumerated() {
+            #expect(try test.ask("MSET \(key) 1 k0 1", at: up[index % 3]) == .ok)
+        }
+    }
+
+    @Test func `the decision is in the slot that the ID names`() {
+        for slot in stride(from: UInt16(0), to: 16_384, by: 7) {
+            var id = TransactionID(driver: NodeNumber(rawValue: 1), run: 2, serial: 3)
+            (id.decisionSlot, id.isLinearizable) = (slot, slot % 2 == 0)
+            #expect(Position(of: TransactionDecision.propose(nil, for: id).key).slot == slot)
+        }
+    }
+}

@@ -1,0 +1,88 @@
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import MartletSessions
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+@Suite struct TransactionIsolationTests {
+    @Test func `a multi-key read shows a state that existed`() throws {
+        let test = try SessionCluster(nodes: 5) { $0.shards = 2 }
+        let (a, b) = (
+            test.keys { $0.contains(1) && $0.contains(2) }[0],
+            test.keys { !$0.contains(1) && $0.contains(2) }[0]
+        )
+        let (writer, reader) = (try test.send("MSET \(a) 0 \(b) 0", at: 2), try test.send("PING"))
+        test.cluster.weather.messageMs = 20
+        var (writes, reads) = (2, 0)
+        for _ in 0..<20_000 {
+            test.cluster.wait(ms: 1)
+            if writer.openCount == 0 {
+                try test.send("SET \(writes % 2 == 0 ? a : b) \(writes / 2)", on: writer)
+                writes += 1
+            }
+            guard reader.openCount == 0 else { continue }
+            if case let values = reader.answered[0].reply.strings.compactMap({ Int($0) }),
+                values.count == 2
+            {
+                #expect([0, 1].contains(values[0] - values[1]))
+                reads += 1
+            }
+            try test.send("MGET \(a) \(b)", on: reader)
+        }
+        #expect(reads > 50)
+    }
+
+    @Test(arguments: [
+        "MULTI; SET a v PX 1000; SET z v PX 1000; EXEC", "[SET a v PX 1000, SET z v PX 1000]",
+    ])
+    func `a transaction has one clock, read after its waits`(text: String) throws {
+        let test = try SessionCluster(nodes: 5)
+        try test.send("[INCR z, SLEEP 1500]", at: 2)
+        test.cluster.wait(ms: 50)
+        try test.ask(text)
+        #expect(try test.ask("EXISTS a z") == .integer(2))
+        #expect(try test.ask("PEXPIRETIME a") == test.ask("PEXPIRETIME z"))
+    }
+
+    @Test(arguments: [
+        ("HSET k a 1 b 2; HPEXPIRE k 300 FIELDS 1 a", "PING", true),
+        ("HSET k a 1 b 2; HPEXPIRE k 9000 FIELDS 1 a", "PING", false),
+        ("SADD k a", "SADD k a", false), ("SADD k a", "SADD k b; SREM k b", true),
+        ("SADD k a", "[SADD k a]", false),
+        ("ZADD k 1 a", "ZADD k 1 a", false), ("ZADD k 1 a", "ZADD k 2 a; ZADD k 1 a", true),
+        ("RPUSH k a", "RPUSH k b; RPOP k", true), ("SET k v", "SET k v", true),
+        ("SET k v", "EXPIRE k 90; PERSIST k", true),
+        ("INCR k", "INCR k; DECR k", true), ("PING", "SET k v; DEL k", true),
+        ("SET k v; DEL k", "DEL k", false),
+    ])
+    func `WATCH notices changes and nothing else`(setUp: String, between: String, isChange: Bool)
+        throws
+    {
+        let test = try SessionCluster()
+        let watcher = try test.send(setUp + "; WATCH k")
+        try test.replies(watcher)
+        test.cluster.wait(ms: 400)
+        try test.ask(between, at: 2)
+        #expect(try (test.ask("MULTI; SET x 1; EXEC", on: watcher) != .array([.ok])) == isChange)
+    }
+
+    @Test func `a client's short timeout does not weaken the locks of others`() throws {
+        let test = try SessionCluster { $0.weather.messageMs = 6 }
+        let clients = try (0..<6).map { try test.send("PING", at: 1 + $0 % 3) }
+        var seen: [Int64] = []
+        for _ in 0..<3000 {
+            test.cluster.wait(ms: 1)
+            for (index, client) in clients.enumerated() where client.openCount == 0 {
+                if case .integer(let value) = client.answered[0].reply { seen.append(value) }
+                try test.send(index == 4 ? "DCALL TIMEOUT 10 DO INCR k" : "INCR k", on: client)
+            }
+        }
+        #expect(seen.count > 100 && Set(seen).count == seen.count)
+    }
+}
