@@ -1,6 +1,6 @@
 internal import MartletEssentials
 internal import MartletObjects
-public import MartletRESP
+internal import MartletRESP
 
 /// What one command does to one key: a read, and perhaps a write.
 ///

@@ -20,7 +20,7 @@ import Testing
         let keys = (0..<8).map { Array("k\($0)".utf8) }
         let id = TransactionID(driver: cluster[1].number, run: 1, serial: 0)
         func step(_ kind: TransactionStep.Kind) -> [Reply?] {
-            let operation = TransactionStep(id, kind).operation
+            let operation = Operation.step(TransactionStep(id, kind))
             let numbers = keys.map {
                 cluster.submit(
                     KeyRequest(key: $0, operation: operation, database: .zero).arguments, at: 1)

@@ -55,7 +55,7 @@ import Testing
         where try !up.allSatisfy({
             try test.plane($0).coordination.intents.contains(ObjectKey(Array(other.utf8)))
         }) {
-            test.cluster.run(untilNs: test.cluster.timeNs + 100_000)
+            test.cluster.wait(ms: 1)
         }
         for node in down { test.cluster.crash(node, losesPower: false) }
         test.cluster.wait(ms: 6000)

@@ -35,7 +35,9 @@ extension Driver {
         guard group.spansKeys, !injected(.commitsWithoutDecision) else { return writeSeparately() }
         // The keys that were only read must still be locked. No more locks are taken, so they can
         // go.
-        let (read, prepared) = (unwritten, written.count > 1 ? written : [])
+        var (read, prepared) = (unwritten, written.count > 1 ? written : [])
+        // A coordinator may not know that other replicas have dropped its locks.
+        if id.usesIntents, hasStrictKey { (read, prepared) = ([], written + read) }
         for key in read { group.keys.values[key].isHeld = false }
         desk.batches.send(
             items(.prepare, on: prepared) + items(.release(mayCommit: false), on: read), for: sender
@@ -51,7 +53,11 @@ extension Driver {
                 return fail(TransactionStep.lost)
             }
             // One write is atomic.
-            if prepared.isEmpty { writeSeparately() } else { notePrepared(replies) }
+            if prepared.isEmpty || written.isEmpty {
+                writeSeparately()
+            } else {
+                notePrepared(replies)
+            }
         }
     }
 

@@ -107,6 +107,7 @@ extension Driver {
             id.decisionSlot = desk.partitioning.slots(of: partition).lowerBound
         }
         hasBegun = true
+        if mayWait { waitingSinceNs = desk.loop.now.monotonicNs }
         for key in keys { group.keys.values[key].isHeld = true }
         // Writers may yet join a group that waits.
         let mayWrite =
@@ -116,6 +117,7 @@ extension Driver {
 
     /// Returns nil after ending the attempt.
     private func busyKeys(among keys: [Int], _ replies: [Reply]) -> [Int]? {
+        waitingSinceNs = nil
         var (busy, failure) = ([Int](), Reply?.none)
         for (key, reply) in zip(keys, replies) where reply.isError {
             let isRefused = [

@@ -23,6 +23,8 @@ final class Driver {
     /// Of this attempt.
     var id: TransactionID
     var hasBegun = false
+    /// Set while it waits for a lock.
+    var waitingSinceNs: UInt64?
     /// How long a key stays locked if the driver never says anything again.
     let leaseMs: UInt32
     private(set) var sender: RequestBatches.Sender
@@ -76,8 +78,10 @@ final class Driver {
     var heldKeys: [Int] { (0..<group.keys.count).filter { group.keys.values[$0].isHeld } }
 
     /// Whether it fails rather than give up atomicity.
-    var mustBeAtomic: Bool {
-        id.isLinearizable || group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
+    var mustBeAtomic: Bool { id.isLinearizable || hasStrictKey }
+
+    var hasStrictKey: Bool {
+        desk.hasKeyspaces && group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
     }
 
     func secondPassed() {
@@ -86,6 +90,9 @@ final class Driver {
         guard id.usesIntents, desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin else {
             return
         }
+        // After a lost message it may be waiting, through others, for a leftover lock of its own.
+        let waitedMs = waitingSinceNs.map { (desk.loop.now.monotonicNs - $0) / 1_000_000 } ?? 0
+        guard waitedMs < desk.configuration.scriptTimeLimitMs else { return }
         LeaseRenewal(id: id, ms: leaseMs).broadcast(from: desk)
     }
 

@@ -330,6 +330,8 @@ final class FaultMaker {
         guard cluster[node].passMsMin == 0 else { return false }
         cluster[node].passMsMin = max(
             plan.options.waitMsMax, Int.random(in: 5...60, using: &random))
+        // A node sheds load only after a second of slow passes.
+        if plan.options.waitMsMax > 0, random.oneIn(2) { cluster.wait(ms: 1100) }
         plan(.relax(node), upToMs: random.oneIn(4) ? 1000 : Self.lagMsMax)
         return true
     }

@@ -56,7 +56,7 @@ struct OneKeyCluster {
         var id = TransactionID(driver: cluster[second].number, run: 1, serial: 0)
         id.isLinearizable = isLinearizable
         let request = KeyRequest(
-            key: key.bytes, operation: TransactionStep(id, kind).operation, database: .zero)
+            key: key.bytes, operation: .step(TransactionStep(id, kind)), database: .zero)
         return reply(to: cluster.submit(request.arguments, at: second))
     }
 

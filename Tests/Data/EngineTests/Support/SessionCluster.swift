@@ -23,7 +23,8 @@ struct SessionCluster {
         cluster.wait(ms: 3000)
     }
 
-    /// Pipelines commands between semicolons. A script stands in brackets, with commas between its calls.
+    /// Pipelines commands between semicolons. A script stands in brackets, with commas between its
+    /// calls.
     @discardableResult
     func send(_ text: String, at node: Int = 1, on connection: ClientConnection? = nil) throws
         -> ClientConnection

@@ -58,17 +58,29 @@ extension Coordination {
             }
             noteClaimReleased(on: key, &context)
         }
-        if lock.isExclusive, keyLocks.contains(key) { grantLocks(on: key, &store, &context) }
+        guard keyLocks.contains(key) else { return }
+        // Other replicas may have answered these rounds before they stored the transaction's write.
+        if lock.isRecovering {
+            for owner in keyLocks.removeWaiting(on: key) {
+                if let link = owner.link {
+                    context.refuse(owner.round, .locked, link)
+                } else {
+                    notices.post(.ownLockRefused(round: owner.round), &context)
+                }
+            }
+        }
+        grantLocks(on: key, &store, &context)
     }
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
-    /// may still have to supersede what it did not know.
+    /// may still have to supersede what it did not know. Nor while a write is prepared: the arbiter
+    /// may lack it.
     mutating func grantLocks(
         on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
         if injected(.locksBesideOverwrites) { isOverwriting = false }
-        guard !isOverwriting else { return }
+        guard !isOverwriting, !intents.isPrepared(key) else { return }
         for lock in keyLocks.grant(on: key) {
             let id = lock.owner.round
             guard let link = lock.owner.link, let check = lock.check else {

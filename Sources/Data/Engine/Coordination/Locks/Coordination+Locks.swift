@@ -128,10 +128,20 @@ extension Coordination {
         var (places, waitNs) = (
             PlaceSet(), context.lockWaitNs(timeoutMs: request.consistency.timeoutMs)
         )
+        // A strict transaction cannot do without the locks of a majority.
+        let needsStalled =
+            !stalledPeers.isEmpty && request.locking == .claims
+            && context.routing.keyspaces.isStrict(request.key.bytes)
+            && 2
+                * replicas.nodes[..<replicas.primaries].count {
+                    $0 == context.routing.node
+                        || context.routing.canReach($0) && !stalledPeers.contains($0)
+                } <= replicas.primaries
         for place in 0..<replicas.holders {
             let node = replicas.nodes[place]
             if place != replicas.own {
-                guard context.routing.canReach(node), !stalledPeers.contains(node) else { continue }
+                guard context.routing.canReach(node), needsStalled || !stalledPeers.contains(node)
+                else { continue }
                 if context.routing.isSuspect(node) {
                     waitNs = min(waitNs, Self.suspectWaitNs)
                 }

@@ -156,6 +156,14 @@ struct KeyLocks: Sendable {
         return lock
     }
 
+    mutating func removeWaiting(on key: ObjectKey) -> [Owner] {
+        let owners =
+            locks.index(of: key).map { locks.values[$0].filter { !$0.isGranted }.map(\.owner) }
+            ?? []
+        for owner in owners { _ = remove(owner, from: key) }
+        return owners
+    }
+
     /// Changes the key's locks in place.
     mutating func update(on key: ObjectKey, _ change: (inout Lock) -> Void) {
         if let index = locks.index(of: key) { update(at: index, change) }

@@ -68,6 +68,18 @@ extension Coordination {
         return .done
     }
 
+    /// Whether a round's result may lack a committed write of which this replica has the intent.
+    @inline(never)
+    mutating func hasMissedIntent(
+        _ result: ReadRound.Result, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        let key = queues[result.queue].key
+        guard intents.contains(key) else { return false }
+        return intents.blocks(key, isOrdered: true, &context)
+            || !result.lockedPlaces.isEmpty
+                && intents.isPrepared(key, beyond: store.copy(of: result.handle))
+    }
+
     /// A command's timer has run out. Returns whether it waits for a transaction, and gets more
     /// time. Forwarded commands are refused instead, so that their sender grants that and sends
     /// them again.

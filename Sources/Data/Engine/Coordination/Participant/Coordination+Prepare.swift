@@ -27,19 +27,22 @@ struct IntentRound: InFlight {
 /// A round waits for every replica that has the lock, not only for a quorum. An arbiter without the
 /// intent could grant the next lock before the others have applied the write.
 extension Coordination {
+    /// For a branch without writes, the replicas only confirm that they have its lock.
+    ///
     /// - Parameter reply: what `Branch.prepare` has returned.
     mutating func storeIntent(
         of index: Int, _ reply: Reply, for request: Request, _ context: inout ShardContext
     ) {
         let (id, locks) = (branches[at: index].id, branches[at: index].locks)
-        guard id.usesIntents, let record = branches[at: index].record else {
+        let record = branches[at: index].record ?? []
+        guard id.usesIntents, !reply.isError else {
             return respond(to: request.origin, reply, &context)
         }
         guard !intents.isFull else { return rejectAsFull(request, &context) }
         guard keyLocks.isHeld(by: id, on: request.key) else {
             return respond(to: request.origin, TransactionStep.lost, &context)
         }
-        intents.add(record, of: id, on: request.key, &context)
+        if !record.isEmpty { intents.add(record, of: id, on: request.key, &context) }
 
         let replicas = locks.replicas
         let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
@@ -52,7 +55,7 @@ extension Coordination {
         if isDurable { context.syncSoon() }
         var round = IntentRound(
             origin: request.origin, reply: .array([reply]), replicas: replicas,
-            hold: Hold(batch: context.batches.open, isDurable: isDurable),
+            hold: Hold(batch: context.batches.last, isDurable: isDurable),
             patientUntilNs: context.now.monotonicNs
                 + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
             deadlineNs: context.deadlineNs(timeoutMs: bounded.timeoutMs), missing: needed - 1,
@@ -135,7 +138,7 @@ extension Coordination {
         guard keyLocks.isHeld(by: id, on: key) else { return context.refuse(number, .locked, link) }
         guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
         guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
-        intents.add(record, of: id, on: key, &context)
+        if !record.isEmpty { intents.add(record, of: id, on: key, &context) }
         let isDurable = context.settings.acknowledgesDurable || wantsDurability
         if isDurable { context.syncSoon() }
         let hold = Hold(batch: context.batches.last, isDurable: isDurable)

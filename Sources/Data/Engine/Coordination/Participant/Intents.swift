@@ -1,7 +1,9 @@
+internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -63,6 +65,19 @@ struct Intents: Sendable {
     var isFull: Bool { byKey.count >= Self.countMax || bytes >= Self.bytesMax }
 
     func contains(_ key: ObjectKey) -> Bool { byKey.contains(key) }
+
+    /// Whether a transaction that still has its lock is about to write the key.
+    func isPrepared(_ key: ObjectKey) -> Bool { find(key) { !$0.isInDoubt } != nil }
+
+    /// The same, unless the object has that write already.
+    @inline(never)
+    func isPrepared(_ key: ObjectKey, beyond object: borrowing Object) -> Bool {
+        let known = object.context
+        return find(key) {
+            !$0.isInDoubt
+                && (try? Object(headOfSent: $0.record)).map { known.includes($0.context) } != true
+        } != nil
+    }
 
     func containsKey(in positions: ClosedRange<Position>) -> Bool {
         byKey.keys.indices.contains {

@@ -187,8 +187,7 @@ extension Coordination {
         let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
         let isUsable =
             !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
-            && !(intents.doubtCount > 0
-                && intents.blocks(queues[result.queue].key, isOrdered: true, &context))
+            && (intents.isEmpty || !hasMissedIntent(result, &store, &context))
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }
