@@ -52,7 +52,7 @@ extension Cluster {
     ) -> Request {
         let key = ObjectKey(keyRequest.key, in: keyRequest.database ?? .zero)
         return Request(
-            origin: .client(origin), key: key, operation: keyRequest.operation,
+            origin: .client(origin), key: key, operation: keyRequest.operation.unwrapped,
             consistency: process.shards[loop].rules.resolve(wanted, for: key.bytes))
     }
 
@@ -111,5 +111,12 @@ extension Text {
     /// A causal context is long and means nothing to people.
     static func showToken(_ bytes: [UInt8]) -> String {
         bytes.first == 1 ? "<context>" : show(bytes)
+    }
+}
+
+extension Operation {
+    /// Tests spell out the steps of transactions as they are forwarded.
+    fileprivate var unwrapped: Operation {
+        if case .step(let step) = engineOperation { .step(step) } else { self }
     }
 }

@@ -25,7 +25,7 @@ import Testing
             // The intents of one record are then on several shards.
             for node in all { test.cluster[node].shards = 3 }
             for node in returning { test.cluster.start(node) }
-            test.cluster.wait(ms: 50)
+            for _ in 0..<500 where !test.cluster.isServing(3) { test.cluster.wait(ms: 10) }
             #expect(try !test.ask("[GET a, GET b, SET a $0-1, SET b $1+1]", at: 3).isError)
             for node in all where !returning.contains(node) { test.cluster.start(node) }
             test.cluster.wait(ms: 2000)

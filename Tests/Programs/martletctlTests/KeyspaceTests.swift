@@ -64,8 +64,8 @@ import Testing
         #expect(result.request.hasSuffix("\r\n\r\n" + #"{"r":"1","w":"One"}"#))
         #expect(
             result.outcome.output
-                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0, n = 2, mode = available; "
-                + "other values follow each node's settings\n"
+                == "Keyspace 'cache: ': r = 1, w = 1, pw = 0, n = 2, mode = available, "
+                + "atomicity = strict; other values follow each node's settings\n"
         )
         let bare = run(
             "set", "x", "r=default",

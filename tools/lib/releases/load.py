@@ -9,6 +9,10 @@ from contextlib import contextmanager
 from .nodes import Connection, Failure, Node, expect
 
 KEYS_PER_CLIENT = 100
+ACCOUNTS = [f"bank:{number}" for number in range(8)]
+TRANSFER = """
+    local from, to = redis.call('get', KEYS[1]) or 0, redis.call('get', KEYS[2]) or 0
+    redis.call('mset', KEYS[1], from - 7, KEYS[2], to + 7)"""
 
 
 class Client(threading.Thread):
@@ -61,11 +65,26 @@ class Client(threading.Thread):
             self.values[key] = value
 
 
+class Teller(Client):
+    """Moves money between accounts that all tellers share, and checks their total."""
+
+    def _request(self, connection: Connection) -> None:
+        connection.call("EVAL", TRANSFER, "2", *self._random.sample(ACCOUNTS, 2))
+        balances = connection.call("MGET", *ACCOUNTS)
+        if not isinstance(balances, list):
+            raise Failure(f"MGET replied {balances!r}")
+        expect("the total", sum(int(each) for each in balances if isinstance(each, bytes)), 0)
+
+
 class Load:
-    def __init__(self, cluster: list[Node], clients_per_node: int, rate: int) -> None:
-        """`rate` is the most requests per second of all clients together."""
+    def __init__(
+        self, cluster: list[Node], clients_per_node: int, rate: int, has_bank: bool = False
+    ) -> None:
+        """`rate` is the most requests per second of all clients together, without tellers."""
         nodes = cluster * clients_per_node
         self.clients = [Client(node, i, len(nodes) / rate) for i, node in enumerate(nodes)]
+        if has_bank:
+            self.clients += [Teller(node, i, len(nodes) / rate) for i, node in enumerate(cluster)]
         for client in self.clients:
             client.start()
 

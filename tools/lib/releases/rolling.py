@@ -19,7 +19,7 @@ class Roll:
         form_cluster(self.cluster, old)
         self.has_features = self.cluster[0].feature_level() >= features.LEVEL
         self.payloads = features.fill(self.cluster) if self.has_features else {}
-        self.load = Load(self.cluster, clients_per_node=4, rate=rate)
+        self.load = Load(self.cluster, clients_per_node=4, rate=rate, has_bank=self.has_features)
 
     def run(self) -> None:
         first, second, third = self.cluster

@@ -70,6 +70,14 @@ public struct Request: Sendable {
 
     @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
 
+    /// Replaces an operation that was parsed from its forwarded form by the original.
+    mutating func unwrap(_ now: Now) {
+        if case .step(let step) = operation.engineOperation { operation = .step(step) }
+        if case .optimisticRead(let inner, let start) = operation.engineOperation {
+            (operation, stableSinceNs) = (inner, start.monotonicNs(now))
+        }
+    }
+
     /// What the first step of a transaction asks for.
     var claim: TransactionClaim? {
         guard let step = operation.transactionStep,

@@ -50,7 +50,7 @@ public struct DataPlane: Sendable {
         case .requested(let request): coordination.admit(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
         case .transactionRecovered(let id, let outcome):
-            coordination.noteRecovered(id, outcome, &store, &context)
+            coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)
         case .leaseRenewed(let id, let ms): coordination.renewLease(of: id, ms: ms, context.now)
         case .intentsFound(let records): coordination.intents.restore(records, &context)
         case .requestTimeoutChanged(let ms): context.settings.requestTimeoutMs = ms

@@ -70,6 +70,18 @@ struct ShardContext: Sendable {
         return now.monotonicNs + UInt64(timeoutMs) * 1_000_000
     }
 
+    /// How long a command waits for replicas that its quorum does not need. The other half of its
+    /// timeout is for running without them.
+    static func replicaWaitNs(timeoutMs: UInt32) -> UInt64 {
+        UInt64(max(5, min(timeoutMs / 2, 1000))) * 1_000_000
+    }
+
+    /// A client's short timeout does not shorten this: other clients would lose their isolation.
+    @inline(__always)
+    func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
+        Self.replicaWaitNs(timeoutMs: max(timeoutMs, settings.requestTimeoutMs))
+    }
+
     /// Gives a new write at least one tick, within which healthy replicas respond.
     func atLeastATick(_ deadlineNs: UInt64) -> UInt64 {
         max(deadlineNs, now.monotonicNs + ShardContext.tickMs * 1_000_000)

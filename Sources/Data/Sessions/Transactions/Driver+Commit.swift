@@ -32,7 +32,8 @@ extension Driver {
 
     private func commitReplicated() {
         // Each member has used one key, and depends on nothing but that key's write.
-        guard group.spansKeys, !injected(.commitsWithoutDecision) else { return writeSeparately() }
+        guard group.spansKeys else { return writeSeparately() }
+        if injected(.commitsWithoutDecision) { return writeSeparately() }
         // The keys that were only read must still be locked. No more locks are taken, so they can
         // go.
         var (read, prepared) = (unwritten, written.count > 1 ? written : [])

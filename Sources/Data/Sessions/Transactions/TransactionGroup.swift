@@ -206,7 +206,8 @@ final class TransactionGroup {
     /// Returns false if a later member has used the key.
     private func add(_ request: KeyRequest, of member: Int, _ command: String) -> Bool {
         let key = index(of: request.objectKey)
-        guard keys.values[key].user <= member || injected(.reordersGroups) else { return false }
+        if injected(.reordersGroups) { keys.values[key].user = -1 }
+        guard keys.values[key].user <= member else { return false }
         keys.values[key].user = Int32(member)
         if let first = members[member].firstKey {
             spansKeys = spansKeys || first != key

@@ -29,12 +29,7 @@ extension Coordination {
                 origin: origin, key: ObjectKey(command.key, in: database),
                 operation: command.operation,
                 consistency: Consistency(consistency, n: context.routing.replicaCount))
-            if case .step(let step) = command.operation.engineOperation {
-                request.operation = .step(step)
-            }
-            if case .optimisticRead(let inner, let start) = command.operation.engineOperation {
-                (request.operation, request.stableSinceNs) = (inner, start.monotonicNs(context.now))
-            }
+            request.unwrap(context.now)
             guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
                 return refuse(request, CoordinationError.topologyChanging, .epoch, &context)
             }

@@ -25,14 +25,8 @@ struct HeldLocks: Sendable {
 /// without its lock, and no outcome is unknown.
 extension Coordination {
 
-    /// The longest wait for a lock, and for one at a node that is suspect already.
-    private static let lockWaitMsMax: UInt32 = 1000
+    /// The longest wait for a lock at a node that is suspect already.
     private static let suspectWaitNs: UInt64 = 100_000_000
-    private static let lockWaitMsMin: UInt32 = 5
-
-    static func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
-        UInt64(max(lockWaitMsMin, min(timeoutMs / 2, lockWaitMsMax))) * 1_000_000
-    }
 
     /// Marks a command that needs its key's lock whatever other commands do.
     @inline(__always)
@@ -336,17 +330,5 @@ extension Coordination {
 extension ReadRound.Result {
     var heldLocks: HeldLocks {
         HeldLocks(round: id, replicas: replicas, places: lockedPlaces)
-    }
-}
-
-extension ShardContext {
-    /// How long a command waits for replicas that its quorum does not need. The other half of its
-    /// timeout is for running without them.
-    ///
-    /// A client's shorter timeout does not shorten it: that would cost other clients their
-    /// isolation.
-    @inline(__always)
-    func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
-        Coordination.lockWaitNs(timeoutMs: max(timeoutMs, settings.requestTimeoutMs))
     }
 }

@@ -41,10 +41,10 @@ extension Coordination {
     }
 
     mutating func noteRecovered(
-        _ id: TransactionID, _ outcome: ShardEvent.Recovery, _ store: inout ReplicaStore,
+        _ id: TransactionID, isResolved: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if outcome == .resolved { intents.removeAll(of: id, &context) }
+        if isResolved { intents.removeAll(of: id, &context) }
         wakeRetries(&context)
         unlockLogs(of: id, &context)
         for branch in branches.all where branch.id == id {

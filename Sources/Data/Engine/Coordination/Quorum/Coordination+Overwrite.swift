@@ -85,7 +85,7 @@ extension Coordination {
             return Self.reportWaitNs
         }
         let timeoutMs = context.remainingMs(until: round.deadlineNs)
-        return max(Self.reportWaitNs, Self.lockWaitNs(timeoutMs: timeoutMs))
+        return max(Self.reportWaitNs, ShardContext.replicaWaitNs(timeoutMs: timeoutMs))
     }
 
     /// Supersedes what the replicas have reported, and replicates that for the same client.
