@@ -95,6 +95,14 @@ extension InlineFirst: RandomAccessCollection, MutableCollection, RangeReplaceab
         first_ = element
     }
 
+    @inlinable @discardableResult
+    public mutating func remove(at index: Int) -> Element {
+        guard index == 0 else { return others.remove(at: index - 1) }
+        guard let element = first_.take() else { fatalError("index out of range") }
+        if !others.isEmpty { first_ = others.removeFirst() }
+        return element
+    }
+
     @inlinable
     public mutating func replaceSubrange(
         _ range: Range<Int>, with elements: some Collection<Element>

@@ -51,7 +51,7 @@ extension Object {
     /// The same string without what is left of collections that it replaced, so that its record
     /// needs no feature level. Nil if there is nothing to leave out, or a collection is shown.
     public var withoutReplacedCollections: Object? {
-        guard collections != nil, shownTable == nil else { return nil }
+        guard collections != nil, shownIndex == nil else { return nil }
         var result = self
         result.collections = nil
         return result

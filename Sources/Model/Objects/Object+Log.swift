@@ -26,7 +26,7 @@ extension Object {
     /// The counter of the write that set the string, or of a collection's last write; 0 if that
     /// was made in another mode. Changing a string's TTL keeps it.
     public var fencingToken: UInt64 {
-        guard shownTable == nil else { return context.counter(of: .log) }
+        guard shownIndex == nil else { return context.counter(of: .log) }
         return entries.filter { $0.hasContent && $0.dot.actor == .log }.map(\.dot.counter).max()
             ?? 0
     }

@@ -27,7 +27,7 @@ extension Object {
     /// Without a register they are one value. What a plain overwrite came after is none.
     public func siblings(nowMs: UInt64) -> [[UInt8]] {
         guard !isExpired(nowMs: nowMs) else { return [] }
-        if shownTable != nil { return visible(nowMs: nowMs).map { [$0.bytes] } ?? [] }
+        if shownIndex != nil { return visible(nowMs: nowMs).map { [$0.bytes] } ?? [] }
         let registers = entries.filter { $0.isRegister }.sorted { $0.wins(over: $1) }
         if registers.isEmpty { return Increments(of: self).total.map { [$0] } ?? [] }
         return registers.compactMap { entry in

@@ -118,7 +118,7 @@ extension Object {
     /// Adds to this actor's run of increments, which moves to the new dot, or begins one; other
     /// actors' shares stay.
     private mutating func add(_ amount: Amount, dot: Dot, stamp: Timestamp, nowMs: UInt64) {
-        guard isLive(nowMs: nowMs), collections == nil || shownTable == nil else {
+        guard isLive(nowMs: nowMs), collections == nil || shownIndex == nil else {
             dropEntries()
             return begin(amount, dot: dot, stamp: stamp)
         }

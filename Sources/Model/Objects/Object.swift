@@ -48,7 +48,7 @@ public struct Object: Sendable, Equatable {
     /// older than the winner has no say: it was there when the winner replaced it, or would have
     /// been, had its coordinator heard of it.
     public var deadlineMs: UInt64? {
-        if collections != nil, shownTable != nil { return collectionDeadlineMs }
+        if collections != nil, shownIndex != nil { return collectionDeadlineMs }
         let winner = entries.count > 1 ? winner : nil
         var latest: UInt64?
         var hasNever = false
@@ -73,7 +73,7 @@ public struct Object: Sendable, Equatable {
 
     /// Whether contents are there, which a client may or may not see any more.
     public var hasValue: Bool {
-        if let collections, shownTable != nil { return !collections.isExpired }
+        if let collections, shownIndex != nil { return !collections.isExpired }
         // By index: walking the list copies its entries.
         for index in entries.indices where entries[index].content.isLive { return true }
         return false
@@ -81,7 +81,7 @@ public struct Object: Sendable, Equatable {
 
     /// Whether a client sees a value: contents that are there and have not expired.
     public func isLive(nowMs: UInt64) -> Bool {
-        (hasValue || collections != nil && shownTable != nil) && !isExpired(nowMs: nowMs)
+        (hasValue || collections != nil && shownIndex != nil) && !isExpired(nowMs: nowMs)
     }
 
     /// Whether a payload is kept that no client can see any more.
@@ -146,7 +146,7 @@ public struct Object: Sendable, Equatable {
     /// the same events, without a message and without a change of the context.
     public mutating func expire(nowMs: UInt64) {
         guard wantsExpiry(nowMs: nowMs) else { return }
-        if collections != nil, shownTable != nil {
+        if collections != nil, shownIndex != nil {
             collections?.isExpired = true
             return
         }

@@ -55,15 +55,16 @@ public struct KeyTable<Value> {
             slot = next(slot)
         }
         slots[hole] = 0
-        if case let last = count - 1, index != last {
-            slots[self.slot(of: last)] = Int32(index + 1)
-            keys.swapAt(index, last)
-            values.swapAt(index, last)
+        if index != count - 1 { slots[self.slot(of: count - 1)] = Int32(index + 1) }
+        let key = keys.removeLast()
+        var value = values.removeLast()
+        if index < count {
+            keys[index] = key
+            swap(&values[index], &value)
         }
-        keys.removeLast()
         // Frees the memory of a large transaction.
-        defer { if isEmpty, slots.count > 16_384 { self = KeyTable() } }
-        return values.removeLast()
+        if isEmpty, slots.count > 16_384 { self = KeyTable() }
+        return value
     }
 
     @inlinable

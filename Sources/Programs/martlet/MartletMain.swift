@@ -5,7 +5,7 @@ internal import MartletServer
 @main struct MartletMain {
     static func main() {
         StopSignals.hold()
-        HugePages.restartWithThem()
+        AllocatorTunables.apply()
         Signal.ignoreBrokenPipes()
         ProcessFacts.boundFreeMemory()
         Program.run(Array(ProgramArguments.all.dropFirst()))

@@ -1,6 +1,7 @@
 import MartletCommands
 import MartletEssentials
 import MartletMembership
+import MartletPeerProtocol
 import MartletPlacement
 import MartletRESP
 import MartletRecords
@@ -95,6 +96,32 @@ import Testing
         for (index, key) in keys.dropFirst().enumerated() {
             #expect(try test.ask("MSET \(key) 1 k0 1", at: up[index % 3]) == .ok)
         }
+    }
+
+    @Test(arguments: [false, true])
+    func `a leftover lock blocks others for its lease, however long it was willing to wait`(
+        isExclusive: Bool
+    ) {
+        let (key, node) = (ObjectKey([1]), NodeNumber(rawValue: 1))
+        let now = Now(monotonicNs: 0, wallMs: 0)
+        var locks = KeyLocks()
+        for serial in UInt64(1)...2 {
+            var id = TransactionID(driver: node, run: serial, serial: 1)
+            id.decisionSlot = 0
+            let claim = TransactionClaim(id: id, leaseMs: 3000, mayWrite: true, mayWait: true)
+            let mode = LockMode(isExclusive: isExclusive, Arbiters(node), claim: claim)
+            let endNs = KeyLocks.leaseEndNs(of: mode, timeoutMs: 60_000, now)
+            _ = locks.add(
+                .init(owner: .init(round: serial, link: nil), mode: mode, expiresNs: endNs), on: key
+            )
+            if serial == 1 { _ = locks.grant(on: key) }
+        }
+        locks.trimLeases(on: key, ofAll: !isExclusive, now)
+        let (early, late) = (
+            locks.expired(nowNs: 3_000_000_000), locks.expired(nowNs: 5_000_000_000)
+        )
+        #expect(early.isEmpty)
+        #expect(late.map(\.lock.owner.round) == [1])
     }
 
     @Test func `the decision is in the slot that the ID names`() {

@@ -111,14 +111,12 @@ extension KeyBatches {
     /// The writes of the next batch of pairs. If a key is repeated, its last value wins.
     fileprivate mutating func nextWrites() -> MultiKeyPlan.Step? {
         guard let indices = nextIndices() else { return nil }
-        var seen: Set<[UInt8]> = []
-        var writes: [KeyRequest] = []
-        for index in indices.reversed() {
-            let key = arguments[index]
-            guard seen.insert(key).inserted else { continue }
-            writes.append(KeyRequest(key: key, operation: .set(arguments[index + 1])))
-        }
-        return .requests(writes.reversed())
+        var seen = Set<[UInt8]>(minimumCapacity: indices.underestimatedCount)
+        let last = indices.reversed().filter { seen.insert(arguments[$0]).inserted }
+        return .requests(
+            last.reversed().map {
+                KeyRequest(key: arguments[$0], operation: .set(arguments[$0 + 1]))
+            })
     }
 }
 

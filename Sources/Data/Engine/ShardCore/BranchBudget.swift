@@ -53,7 +53,9 @@ struct BranchBudget: Sendable {
     /// The error that ends a transaction which has rewritten too much.
     func refusal(of id: TransactionID, valueSizeMax: Int) -> Reply? {
         let limit = Self.limit(valueSizeMax: valueSizeMax)
-        guard let bytes = accounts[id]?.rewrittenBytes, bytes > limit else { return nil }
+        guard !accounts.isEmpty, let bytes = accounts[id]?.rewrittenBytes, bytes > limit else {
+            return nil
+        }
         return .error("ERR a transaction rewrites at most \(limit) bytes of strings on one shard")
     }
 }

@@ -18,7 +18,7 @@ struct ScriptCall: Sendable {
         source =
             id == .eval || id == .evalReadOnly
             ? .body : id == .evalSHA || id == .evalSHAReadOnly ? .sha : .function
-        guard source != .sha || ScriptTable.sha(words[1]) != nil else { throw .noScript }
+        guard source != .sha || words[1].count == ScriptTable.shaLength else { throw .noScript }
         guard let count = Int64(decimal: words[2]) else {
             throw ScriptFailure(
                 source == .function

@@ -29,7 +29,7 @@ public final class ScriptDesk {
     let exchange: ScriptExchange
     private unowned let desk: ClientDesk
     /// The transactions that may have a Lua state, and those that wait for that in order.
-    private var running: [ObjectIdentifier: ScriptTransaction] = [:]
+    private var running: [ScriptTransaction] = []
     private var waiting = FIFO<ScriptTransaction>()
 
     /// Counters since the start.
@@ -42,7 +42,7 @@ public final class ScriptDesk {
     }
 
     public var runningCount: Int { running.count }
-    public var footprint: Int { running.values.reduce(0) { $0 + $1.footprint } }
+    public var footprint: Int { running.reduce(0) { $0 + $1.footprint } }
 
     // MARK: Code
 
@@ -126,6 +126,7 @@ public final class ScriptDesk {
 
     func start(_ program: Program, _ call: ScriptCall) -> any ScriptCoroutine {
         runCount += 1
+        let desk = desk
         var options = ScriptOptions(
             seed: desk.random.next(), memoryBytesMax: desk.configuration.scriptMemoryBytesMax)
         options.replyBytesMax = desk.configuration.clientOutputBytesMax
@@ -141,30 +142,40 @@ public final class ScriptDesk {
 
     /// Returns false if the transaction has to wait. It is then woken when it is admitted.
     func admit(_ transaction: ScriptTransaction) -> Bool {
-        if running[ObjectIdentifier(transaction)] != nil { return true }
+        if transaction.runningIndex != nil { return true }
         guard running.count < Self.runningMax else {
             if !transaction.isInLine { waiting.append(transaction) }
             transaction.isInLine = true
             return false
         }
-        running[ObjectIdentifier(transaction)] = transaction
+        add(transaction)
         return true
     }
 
+    private func add(_ transaction: ScriptTransaction) {
+        guard transaction.runningIndex == nil else { return }
+        transaction.runningIndex = running.count
+        running.append(transaction)
+    }
+
     func release(_ transaction: ScriptTransaction) {
-        running[ObjectIdentifier(transaction)] = nil
+        if let index = transaction.runningIndex.take(), case let last = running.removeLast(),
+            last !== transaction
+        {
+            (running[index], last.runningIndex) = (last, index)
+        }
         transaction.isInLine = false
         while running.count < Self.runningMax, let next = waiting.popFirst() {
             guard next.isInLine else { continue }
             next.isInLine = false
-            running[ObjectIdentifier(next)] = next
+            add(next)
             next.wake()
         }
     }
 
     /// The calls that have run for a while, and for how long.
     private var longRunning: [(transaction: ScriptTransaction, call: ScriptCall, ns: UInt64)] {
-        running.values.compactMap { transaction in
+        running.compactMap { transaction in
             guard let call = transaction.runningCall else { return nil }
             return (transaction, call, transaction.elapsedNs)
         }.filter { $0.ns >= Self.killAgeNsMin }

@@ -54,10 +54,9 @@ final class ScriptExecution {
     var runningCall: ScriptCall? { run == nil ? nil : call }
     var isReadOnly: Bool { call.isReadOnly || program?.isReadOnly == true }
 
-    func advance(_ replies: [Reply]) -> TransactionBodyStep {
-        guard let run else { return begin() }
+    func advance(_ replies: [Reply], nowNs: UInt64) -> TransactionBodyStep {
+        guard let run else { return begin(nowNs: nowNs) }
         var replies = replies
-        let endNs = desk.loop.readMonotonicNs() + Self.sliceNs
         repeat {
             if let step = command?.advance(exchange(&replies, with: [])) {
                 guard case .finished(let result) = step else { return step }
@@ -65,12 +64,12 @@ final class ScriptExecution {
                 deliver(result)
             }
             if let step = take(run.resume(with: reply.take())) { return step }
-        } while desk.loop.readMonotonicNs() < endNs
+        } while command?.isSingleKey == true || desk.loop.readMonotonicNs() < nowNs + Self.sliceNs
         return .later
     }
 
     /// Finds the code, and waits for a Lua state.
-    private func begin() -> TransactionBodyStep {
+    private func begin(nowNs: UInt64) -> TransactionBodyStep {
         do {
             if program == nil { program = try desk.scripts.program(for: call) }
         } catch {
@@ -91,7 +90,7 @@ final class ScriptExecution {
             return .later
         }
         run = desk.scripts.start(program, call)
-        return advance([])
+        return advance([], nowNs: nowNs)
     }
 
     /// Returns nil if the script can continue.

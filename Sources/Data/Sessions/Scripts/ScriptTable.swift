@@ -37,6 +37,7 @@ public struct ScriptTable: Sendable {
         var size = 0
     }
 
+    static let shaLength = 40
     static let bodySizeMax = 4 << 20
     /// For each kind. All bodies are kept in memory.
     private static let countMax = 8192
@@ -59,16 +60,20 @@ public struct ScriptTable: Sendable {
 
     /// The text in lower case; nil if it has not the length of a SHA-1.
     static func sha(_ text: [UInt8]) -> String? {
-        text.count == 40 ? String(decoding: text, as: UTF8.self).lowercased() : nil
+        guard text.count == shaLength else { return nil }
+        return String(
+            decoding: text.map {
+                (UInt8(ascii: "A")...UInt8(ascii: "Z")).contains($0) ? $0 | 0x20 : $0
+            }, as: UTF8.self)
     }
 
     public func record(_ sha: String) -> Record? { entries[sha]?.record }
 
     mutating func use(_ sha: String) -> (body: [UInt8], compiled: Script?)? {
-        guard let entry = entries[sha] else { return nil }
+        guard let index = entries.index(forKey: sha) else { return nil }
         uses += 1
-        entries[sha]?.lastUse = uses
-        return (entry.record.body, entry.compiled)
+        entries.values[index].lastUse = uses
+        return (entries.values[index].record.body, entries.values[index].compiled)
     }
 
     mutating func noteCompiled(_ script: Script) { entries[script.sha]?.compiled = script }

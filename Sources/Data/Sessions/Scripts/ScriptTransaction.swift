@@ -22,6 +22,8 @@ final class ScriptTransaction {
     let limitMs: Int
     /// Whether it waits for `ScriptDesk.admit`.
     var isInLine = false
+    /// Its place among those that `ScriptDesk` has admitted.
+    var runningIndex: Int?
     /// Whether this attempt has changed a key or buffered a message.
     private(set) var hasEffects = false
 
@@ -89,11 +91,12 @@ final class ScriptTransaction {
     private func advance(_ call: ScriptCall, _ program: ScriptDesk.Program?, _ replies: [Reply])
         -> TransactionBodyStep
     {
-        startedNs = startedNs ?? session.desk.loop.readMonotonicNs()
-        checkLimits()
+        let nowNs = session.desk.loop.readMonotonicNs()
+        startedNs = startedNs ?? nowNs
+        checkLimits(nowNs: nowNs)
         let current = execution ?? ScriptExecution(call, program, in: self)
         execution = current
-        let step = abortReply.map { .aborted($0) } ?? current.advance(replies)
+        let step = abortReply.map { .aborted($0) } ?? current.advance(replies, nowNs: nowNs)
         switch step {
         case .requests, .later: return step
         case .aborted: scripts.abortCount += 1
@@ -139,9 +142,11 @@ final class ScriptTransaction {
         wake()
     }
 
-    func checkLimits() {
+    func checkLimits(nowNs: UInt64) {
         guard !session.state.isGone else { return abort(Self.clientGone) }
-        guard elapsedNs > UInt64(limitMs) * 1_000_000 + extensionNs else { return }
+        guard let startedNs, nowNs > startedNs + UInt64(limitMs) * 1_000_000 + extensionNs else {
+            return
+        }
         guard !isInLine else {
             return abort(.error("OVERLOADED", .notDone, "too many scripts are running"))
         }

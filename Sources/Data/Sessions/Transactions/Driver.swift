@@ -86,7 +86,9 @@ final class Driver {
 
     func secondPassed() {
         // A script that waits for something does not look at the clock by itself.
-        for member in group.members { member.transaction.script?.checkLimits() }
+        for member in group.members {
+            member.transaction.script?.checkLimits(nowNs: desk.loop.now.monotonicNs)
+        }
         guard id.usesIntents, desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin else {
             return
         }

@@ -67,6 +67,8 @@ struct CommandRun: TransactionBody, Sendable {
         return request
     }
 
+    var isSingleKey: Bool { if case .key = original { true } else { false } }
+
     var isAtLastStep: Bool { name == "mset" || name == "del" || name == "mget" }
 
     mutating func restart() { current = original }

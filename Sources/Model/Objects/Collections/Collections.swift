@@ -36,7 +36,9 @@ struct Collections: Sendable, Equatable {
 
     var latestStamp: Timestamp { tables.reduce(.zero) { max($0, $1.totals.latestStamp) } }
 
-    func table(_ type: CollectionType) -> CellTable? { tables.first { $0.type == type } }
+    func table(_ type: CollectionType) -> CellTable? {
+        tables.indices.first { tables[$0].type == type }.map { tables[$0] }
+    }
 
     /// On the wire: never change the mixing.
     var fingerprint: UInt64 {

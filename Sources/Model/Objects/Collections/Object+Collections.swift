@@ -15,7 +15,9 @@ extension Object {
     }
 
     /// The type of the collection that is shown, expired or not; nil for a string or a tombstone.
-    public var collectionType: CollectionType? { shownTable?.type }
+    public var collectionType: CollectionType? {
+        shownIndex.flatMap { collections?.tables[$0].type }
+    }
 
     /// The write behind each entry: those in `entries`, type entries and those of cells.
     public var events: [WriteEvent] {
@@ -61,31 +63,42 @@ extension Object {
 
     /// Of the types with elements and the string, the one written last; nil if that is the string.
     /// It does not depend on the time, so an expired winner does not reveal a loser.
-    var shownTable: CellTable? {
-        guard let collections else { return nil }
-        var shown: CellTable?
+    var shownTable: CellTable? { shownIndex.flatMap { collections?.tables[$0] } }
+
+    /// Its index in `collections.tables`. Every command asks several times, and this copies nothing.
+    var shownIndex: Int? {
+        guard let tables = collections?.tables else { return nil }
+        var shown: Int?
         var stamp = Timestamp.zero
-        for table in collections.tables where table.hasElements {
-            let latest = table.typeEntries.reduce(.zero) { max($0, $1.stamp) }
-            if latest >= stamp { (shown, stamp) = (table, latest) }
+        for index in tables.indices where tables[index].hasElements {
+            let latest = tables[index].typeEntries.reduce(.zero) { max($0, $1.stamp) }
+            if latest >= stamp { (shown, stamp) = (index, latest) }
         }
-        return entries.contains { $0.hasContent && $0.rank >= stamp } ? nil : shown
+        entries.forEach { if $0.hasContent, $0.rank >= stamp { shown = nil } }
+        return shown
     }
 
     /// The key's TTL while a collection is shown: the longest, ignoring those of hidden strings.
     var collectionDeadlineMs: UInt64? {
-        var latest: UInt64?
-        for entry in entries where !entry.hasContent {
-            guard case .at(let deadlineMs) = entry.deadline else { return nil }
-            latest = max(latest ?? 0, deadlineMs)
+        var (latest, hasNever) = (UInt64?.none, false)
+        entries.forEach { entry in
+            guard !entry.hasContent else { return }
+            if case .at(let ms) = entry.deadline {
+                latest = max(latest ?? 0, ms)
+            } else {
+                hasNever = true
+            }
         }
-        return latest
+        return hasNever ? nil : latest
     }
 
     /// When the key ends, by its own TTL or by those of all its fields.
     var endMs: UInt64? {
-        guard let fieldsEndMs = shownTable?.endMs else { return deadlineMs }
-        return min(fieldsEndMs, deadlineMs ?? .max)
+        guard let index = shownIndex else { return deadlineMs }
+        guard let fieldsEndMs = collections?.tables[index].endMs else {
+            return collectionDeadlineMs
+        }
+        return min(fieldsEndMs, collectionDeadlineMs ?? .max)
     }
 
     func expiredFieldCount(nowMs: UInt64) -> Int {
@@ -189,7 +202,7 @@ extension Object {
     ///
     /// A plain merge would expire the new elements, or revive the old ones.
     func withoutExpiredCollection(beside other: Object, nowMs: UInt64) -> Object? {
-        guard let theirs = other.collections, shownTable != nil,
+        guard let theirs = other.collections, shownIndex != nil,
             let endMs = deadlineMs, endMs <= nowMs, other.isLive(nowMs: nowMs)
         else { return nil }
         let lastSet = entries.lazy.filter { !$0.hasContent }.map(\.stamp).max() ?? .zero

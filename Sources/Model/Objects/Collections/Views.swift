@@ -70,7 +70,7 @@ extension Object {
             case .stream: .stream(StreamView(table: table))
             case .hyperLogLog: .string(table.hyperLogLogBytes)
             }
-        return KeyView(contents: contents, deadlineMs: deadlineMs)
+        return KeyView(contents: contents, deadlineMs: collectionDeadlineMs)
     }
 }
 

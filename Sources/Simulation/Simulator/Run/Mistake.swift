@@ -158,7 +158,7 @@ enum Mistake: Sendable {
             .logs
         case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
-            .atomicity
+            [.atomicity, .spareNodes]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
             .storesRefusedWrites, .publishesOwnExpiry:
             [.focus, .sessions]

@@ -97,6 +97,8 @@ extension Plan {
         if !random.oneIn(4) {
             (options.nodes, options.n) = (max(options.nodes, 3), max(options.n, 3))
         }
+        // Keys with the same replicas are nearly always written in the same batch.
+        if mistake.needs.contains(.spareNodes) { (options.nodes, options.n) = (6, 3) }
         let pool: [Fault] = [
             .crash, .powerLoss, .blackout, .pause, .cut, .isolation, .oneWayCut, .clockJump,
             .diskPutBack, .corruption, .loss, .duplication,

@@ -214,6 +214,8 @@ struct GroupChecker {
         cases.add(Rule.renewedKeysStay.rawValue)
         if group.contents != [["a", "b", "c"]] {
             scene.fail(.renewedKeysStay, "\(renewal.text) has left \(group.contents)")
+        } else if end.ns < horizon(of: group).ns, scene.cluster.graves[group.objectKeys[0]] != nil {
+            scene.fail(.renewedKeysStay, "the key was purged during \(renewal.text)")
         } else if isEarly, group.hasExpiredEvent {
             // With a fallback in its quorum, a majority of the primaries may lack the renewal.
             if group.mode != .linearizable,

@@ -50,7 +50,7 @@ final class Leases: Routine {
             ]
             creator.make(Call(.script, commands, startNs: nowNs), in: group)
         }
-        let sleeps = sleeper.connect(&random) && random.oneIn(8)
+        let sleeps = sleeper.connect(&random) && random.oneIn(3)
         guard renewer.connect(&random), let group = groups[renewedCount...].first,
             nowNs >= group.createdNs + Self.ageNs
         else { return }

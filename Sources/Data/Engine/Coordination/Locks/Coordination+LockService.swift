@@ -35,6 +35,7 @@ extension Coordination {
         // The arbiter may have failed after the request was sent.
         lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
         guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
+            keyLocks.trimLeases(on: key, ofAll: true, context.now)
             return context.refuse(id, .locked, link)
         }
         guard keyLocks.add(lock, on: key) else { return }
@@ -78,6 +79,7 @@ extension Coordination {
     mutating func grantLocks(
         on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        defer { keyLocks.trimLeases(on: key, ofAll: false, context.now) }
         var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
         if injected(.locksBesideOverwrites) { isOverwriting = false }
         guard !isOverwriting, !intents.isPrepared(key) else { return }

@@ -201,6 +201,7 @@ extension Coordination {
                 owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
             guard keyLocks.admits(lock, on: round.key, at: context.routing.featureLevel) else {
+                keyLocks.trimLeases(on: round.key, ofAll: true, context.now)
                 notices.post(.ownLockRefused(round: id), &context)
                 continue
             }

@@ -147,9 +147,8 @@ struct KeyLocks: Sendable {
         guard let index = locks.index(of: key),
             let place = locks.values[index].firstIndex(where: { $0.owner == owner })
         else { return nil }
-        let lock =
-            locks.values[index].count == 1
-            ? locks.remove(at: index)[0] : locks.values[index].remove(at: place)
+        let lock = locks.values[index].remove(at: place)
+        if locks.values[index].isEmpty { locks.remove(at: index) }
         count -= 1
         if lock.claim != nil { claimCount -= 1 }
         invariant(0 <= claimCount && claimCount <= count, "a lock was released twice")
@@ -185,6 +184,23 @@ struct KeyLocks: Sendable {
     static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
         let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
         return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
+    }
+
+    /// A granted lock is in another's way. It loses what its lease has allowed for waiting, which
+    /// can be a minute. A driver that is still running renews it.
+    ///
+    /// - Parameter ofAll: whether that includes locks that are not exclusive.
+    mutating func trimLeases(on key: ObjectKey, ofAll: Bool, _ now: Now) {
+        guard claimCount > 0, let index = locks.index(of: key),
+            ofAll || locks.values[index].count > 1
+        else { return }
+        update(at: index) { lock in
+            guard lock.isGranted, ofAll || lock.isExclusive, !lock.isRecovering,
+                let claim = lock.claim, claim.id.usesIntents
+            else { return }
+            let ms = UInt64(claim.leaseMs) + UInt64(Self.leaseMsMax)
+            lock.expiresNs = min(lock.expiresNs, now.monotonicNs + ms * 1_000_000)
+        }
     }
 
     /// Restarts the leases of the locks that belong to no transaction.

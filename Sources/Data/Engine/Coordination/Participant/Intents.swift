@@ -158,8 +158,8 @@ struct Intents: Sendable {
             let home = stored.insert(Stored(name: record.name, epoch: 0, id: record.id))
             for write in record.writes {
                 insert(Intent(id: record.id, record: write.record, home: home), on: write.key)
-                doubt(record.id, on: write.key, &context)
             }
+            for write in record.writes { doubt(record.id, on: write.key, &context) }
         }
     }
 
@@ -186,9 +186,8 @@ struct Intents: Sendable {
 
     private mutating func remove(at found: (index: Int, place: Int), _ context: inout ShardContext)
     {
-        let intent =
-            byKey.values[found.index].count == 1
-            ? byKey.remove(at: found.index)[0] : byKey.values[found.index].remove(at: found.place)
+        let intent = byKey.values[found.index].remove(at: found.place)
+        if byKey.values[found.index].isEmpty { byKey.remove(at: found.index) }
         bytes -= intent.record.count
         if intent.isInDoubt {
             doubts[intent.id]?.count -= 1
