@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRESP
+internal import MartletSessions
 
 /// Control planes: their messages, and that nothing follows a topology before it is stored.
 struct Governance {
@@ -74,6 +75,9 @@ struct Governance {
             var progress = shards[0].plane.maintenanceStatus.moveProgress
             for shard in shards.dropFirst() {
                 progress.join(shard.plane.maintenanceStatus.moveProgress)
+            }
+            for host in cluster[index].process?.sessions.hosts ?? [] {
+                progress = host.desk.holdingBack(progress)
             }
             control(.gathered(progress, for: node), at: index)
         case .accepted(let id):

@@ -26,6 +26,43 @@ extension ClusterScenarios.LargeTransactionScenarios {
         #expect(try cluster.nodes[0].metric("martlet_non_atomic_commands_total") == 0)
     }
 
+    @Test func `a list of 30 MB is renamed`() throws {
+        let cluster = try Cluster.voting(3, ["wal-sync": "1000"])
+        let client = try cluster.nodes[0].connect(timeout: .seconds(60))
+        let push =
+            ["RPUSH", "a"] + Array(repeating: String(repeating: "x", count: 1000), count: 500)
+        for _ in 0..<60 { _ = try client.pipeline([push]) }
+        #expect(try client.call("RENAME", "a", "b") == .ok)
+        #expect(try client.call("LLEN", "b") == .integer(30_000))
+    }
+
+    @Test func `a leaving node finishes its script first`() throws {
+        let cluster = try Cluster.voting(4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
+        let port = cluster.ports[0]
+        let script = """
+            local ending = redis.call('time')[1] + 2
+            while redis.call('time')[1] + 0 < ending do redis.call('get', 'a') end
+            return redis.call('incr', 'a')
+            """
+        #expect(try RedisConnection(port: port).call("SET", "a", "0") == .ok)
+        let worker = Background {
+            Result { () -> [Reply] in
+                let client = try RedisConnection(port: port)
+                var replies: [Reply] = []
+                while replies.last?.isError != true {
+                    replies.append(try client.call("EVAL", script, "0"))
+                }
+                return replies
+            }
+        }
+        try cluster.leave(0)
+        let replies = try worker.join().get()
+        #expect(replies.last?.errorLine?.code == "CLUSTERDOWN")
+        #expect(
+            try RedisConnection(port: cluster.ports[1]).call("INCR", "a")
+                == .integer(Int64(replies.count)))
+    }
+
     @Test func `restarts and the leave of the arbiter keep commands exclusive`() throws {
         let cluster = try Cluster.voting(4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
         let ports = Array(cluster.ports[1...])

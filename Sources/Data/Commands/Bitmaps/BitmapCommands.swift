@@ -107,7 +107,9 @@ enum BitmapCommands {
         bytes.pad(to: offset >> 3 + 1)
         let mask: UInt8 = 0x80 >> UInt8(offset & 7)
         if isOn { bytes[offset >> 3] |= mask } else { bytes[offset >> 3] &= ~mask }
-        return Outcome(.integer(wasOn ? 1 : 0), .assign(bytes, deadline: .keep))
+        return Outcome(
+            .integer(wasOn ? 1 : 0), .assign(bytes, deadline: .keep),
+            isRedundant: wasOn == isOn && bytes.count == old.count)
     }
 
     private static func check(_ offset: Int64, _ input: EvaluationInput) throws(CommandFailure) {

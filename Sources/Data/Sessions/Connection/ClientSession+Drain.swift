@@ -37,7 +37,7 @@ extension ClientSession {
 
     /// Cluster clients fetch the slot map after this code, and MartletClient of release fe9185f
     /// retries elsewhere because of the words "can be reached".
-    fileprivate static let drainRefusal = Reply.error(
+    static let drainRefusal = Reply.error(
         "CLUSTERDOWN", .notDone, "this node is shutting down: use another one that can be reached")
 
     /// What sets up a connection, or tells a client where else to go.

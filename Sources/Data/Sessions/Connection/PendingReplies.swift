@@ -35,6 +35,7 @@ struct PendingReplies {
         private var stageBytes = 0
         /// Whether it is to go on in a later pass.
         var isWaiting = false
+        private var window = RequestWindow()
 
         init(_ plan: MultiKeyPlan) { self.plan = plan }
 
@@ -45,7 +46,17 @@ struct PendingReplies {
             missing = requests.count
             self.firstSequence = firstSequence
             self.requests = requests
-            (begun, stageBytes) = (0, 0)
+            (begun, stageBytes, window) = (0, 0, RequestWindow())
+        }
+
+        /// The bound on its requests in flight. A stage that one pass can begin is not paced.
+        func inFlightMax(nowNs: UInt64) -> Int {
+            guard requests.count > LongCommands.ofCommandMax else {
+                return LongCommands.underWayMax
+            }
+            return min(
+                window.size(answered: requests.count - missing, nowNs: nowNs),
+                LongCommands.underWayMax)
         }
 
         /// The next request to be handed over; nil when all are, or so many are not answered yet.

@@ -1,6 +1,7 @@
 public import MartletCommands
 public import MartletEngine
 public import MartletEssentials
+public import MartletMembership
 public import MartletRESP
 public import MartletRecords
 
@@ -18,6 +19,13 @@ extension ClientDesk {
     /// Whether a transaction of this loop has yet to be finished, recovered or forgotten.
     public var hasTransactions: Bool {
         !janitor.isIdle || !scheduler.isIdle || sessions.lingering.contains(where: \.hasOrphans)
+    }
+
+    /// A leaving node stays a member until its transactions have ended.
+    public func holdingBack(_ progress: MoveProgress) -> MoveProgress {
+        var progress = progress
+        if isDeparting, !scheduler.isIdle { progress.settledEpoch = 0 }
+        return progress
     }
 
     public func closeAll() { sessions.closeAll() }

@@ -49,6 +49,8 @@ public final class ClientDesk {
     private(set) var partitioning = Partitioning(count: Partitioning.countMin)
     /// Whether this loop's shard is the whole cluster.
     private(set) var isSoleShard = false
+    /// Whether this node is in the last stages of leaving its cluster, and starts no transaction.
+    private(set) var isDeparting = false
     /// Counts changes of the rules.
     private(set) var rulesGeneration = 0
     /// Commands that took as long go into the slow log; .max turns it off.
@@ -114,6 +116,9 @@ public final class ClientDesk {
         let topology = host.topology
         (featureLevel, partitioning) = (topology.featureLevel, topology.partitioning)
         hasCollections = featureLevel >= .collections
+        isDeparting =
+            topology.member(host.number)?.isLeaving == true
+            && !topology.placement.members.contains(host.number)
         isSoleShard = topology.members.count == 1 && node.shardCount == 1
         planner = RequestPlanner(topology, configuration)
         rulesGeneration += 1

@@ -98,9 +98,10 @@ extension ClientSession {
         of progress: PendingReplies.PlanProgress, max: Int = LongCommands.ofCommandMax
     ) -> Int {
         // Nobody brings the replies to a client that has gone, but its command is carried out.
-        let underWayMax = state.isGone ? Int.max : LongCommands.underWayMax
+        let (isGone, nowNs) = (state.isGone, desk.loop.now.monotonicNs)
         var count = 0
         while count < max {
+            let underWayMax = isGone ? Int.max : progress.inFlightMax(nowNs: nowNs)
             if let next = progress.beginNext(underWayMax: underWayMax) {
                 submit(next.request, next.sequence)
                 count += 1

@@ -112,7 +112,10 @@ extension Driver {
         // Writers may yet join a group that waits.
         let mayWrite =
             mayWait && !group.first.isAlone || group.members.contains(where: \.transaction.mayWrite)
-        send(.begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), to: keys, done: done)
+        desk.batches.send(
+            items(.begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), on: keys),
+            for: sender,
+            isPaced: keys.count > LongCommands.ofCommandMax * group.members.count, done: done)
     }
 
     /// Returns nil after ending the attempt.

@@ -15,6 +15,8 @@ final class Driver {
     private static let leaseMsMin = 3000
     /// The most bytes that its commands may store.
     private static let writtenSizeMax = 256 << 20
+    /// A slow rate of storing, from which a large transaction's timeouts and lease follow.
+    private static let (bytesPerMs, keysPerMs) = (4096, 16)
 
     let group: TransactionGroup
     let desk: ClientDesk
@@ -75,6 +77,25 @@ final class Driver {
         return keys.map { .init(key: group.keys.keys[$0], operation: operation) }
     }
 
+    private var allowanceMs: Int {
+        writtenSize / Self.bytesPerMs + group.keys.count / Self.keysPerMs
+    }
+
+    /// One step may move all of a large transaction's data, and hold its loops meanwhile.
+    private func extendTimeouts() {
+        let usualMs = desk.configuration.requestTimeoutMs
+        let timeoutMs = group.first.consistency.timeoutMs ?? usualMs
+        guard id.usesIntents,
+            timeoutMs + allowanceMs > (sender.consistency.timeoutMs ?? usualMs) + usualMs / 2
+        else { return }
+        sender.consistency.timeoutMs = timeoutMs + allowanceMs
+        renewLease()
+    }
+
+    private func renewLease() {
+        LeaseRenewal(id: id, ms: UInt32(clamping: Int(leaseMs) + allowanceMs)).broadcast(from: desk)
+    }
+
     var heldKeys: [Int] { (0..<group.keys.count).filter { group.keys.values[$0].isHeld } }
 
     /// Whether it fails rather than give up atomicity.
@@ -95,7 +116,7 @@ final class Driver {
         // After a lost message it may be waiting, through others, for a leftover lock of its own.
         let waitedMs = waitingSinceNs.map { (desk.loop.now.monotonicNs - $0) / 1_000_000 } ?? 0
         guard waitedMs < desk.configuration.scriptTimeLimitMs else { return }
-        LeaseRenewal(id: id, ms: leaseMs).broadcast(from: desk)
+        renewLease()
     }
 
     // MARK: Running
@@ -126,6 +147,7 @@ final class Driver {
     }
 
     private func send(_ calls: [TransactionGroup.Call]) {
+        if allowanceMs > 0 { extendTimeouts() }
         if nowMs == 0, id.usesIntents { nowMs = desk.host.now.wallMs }
         let items = calls.map { call in
             let step = TransactionStep(
@@ -161,7 +183,7 @@ final class Driver {
             let items = requests.map {
                 RequestBatches.Item(key: $0.objectKey, operation: $0.operation)
             }
-            desk.batches.send(items, for: sender, done: runUnprotected)
+            desk.batches.send(items, for: sender, isPaced: true, done: runUnprotected)
         }
     }
 
@@ -218,6 +240,7 @@ final class Driver {
         releaseAll { [self] in
             (id, group.keys) = (desk.janitor.nextID(), KeyTable())
             (written, writtenSize, nowMs, hasBegun) = ([], 0, 0, false)
+            sender.consistency = group.first.consistency
             if balance != nil { balance = SpaceBalance() }
             start()
         }

@@ -27,6 +27,8 @@ final class RequestBatches {
         var answeredCount = 0
         var replyBytes = 0
         var isSending = false
+        /// Nil unless it is paced.
+        var window: RequestWindow?
 
         init(_ items: [Item], _ sender: Sender, done: @escaping ([Reply]) -> Void) {
             (self.items, self.sender, self.done) = (items, sender, done)
@@ -52,8 +54,15 @@ final class RequestBatches {
 
     /// `done` gets the replies in the order of the items. Those on one key run in that order. After
     /// a `begin` has failed, the unsent ones count as busy.
-    func send(_ items: [Item], for sender: Sender, done: @escaping ([Reply]) -> Void) {
-        sendPart(of: Batch(items, sender, done: done))
+    ///
+    /// - Parameter isPaced: whether the items load values of unknown size: see `RequestWindow`.
+    func send(
+        _ items: [Item], for sender: Sender, isPaced: Bool = false,
+        done: @escaping ([Reply]) -> Void
+    ) {
+        let batch = Batch(items, sender, done: done)
+        if isPaced { batch.window = RequestWindow() }
+        sendPart(of: batch)
     }
 
     /// The same for requests with the same quorums.
@@ -72,9 +81,13 @@ final class RequestBatches {
     private func sendPart(of batch: Batch) {
         let (desk, host, wanted) = (desk, desk.host, batch.sender.consistency)
         let common = desk.hasKeyspaces ? nil : desk.rules.resolve(wanted)
+        let nowNs = desk.loop.now.monotonicNs
         batch.isSending = true
         while batch.sentCount < batch.items.count, budget > 0,
-            batch.sentCount - batch.answeredCount < Self.inFlightMax
+            batch.sentCount - batch.answeredCount
+                < min(
+                    Self.inFlightMax,
+                    batch.window?.size(answered: batch.answeredCount, nowNs: nowNs) ?? .max)
         {
             let (item, ticket) = (
                 batch.items[batch.sentCount], freeTickets.popLast() ?? UInt32(tickets.count)

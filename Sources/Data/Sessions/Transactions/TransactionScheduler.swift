@@ -33,6 +33,7 @@ final class TransactionScheduler {
     var isIdle: Bool { count == 0 && drivers.isEmpty }
 
     func submit(_ transaction: Transaction, in lane: TransactionLane) {
+        guard !desk.isDeparting else { return transaction.finish(ClientSession.drainRefusal) }
         guard count < Self.countMax else {
             return transaction.finish(
                 .error("OVERLOADED", .notDone, "too many transactions are waiting"))

@@ -218,7 +218,7 @@ final class Shard {
             shardMessages: mail.sentCount)
     }
 
-    var moveProgress: MoveProgress { dataPlane.maintenanceStatus.moveProgress }
+    var moveProgress: MoveProgress { clients.holdingBack(dataPlane.maintenanceStatus.moveProgress) }
 
     /// Writes that clients have begun here and that are not stored yet.
     var unstoredWrites: Int {

@@ -36,7 +36,10 @@ final class PeerTable {
         _ topology: Topology, _ host: any PeerHost, _ services: any PeerServices
     ) {
         services.addresses.update(topology)
+        let gone = links.compactMap { $0?.node }.filter { topology.standing(of: $0) != .member }
         update(&links, .requests, topology, host, services)
+        // Their requests and locks would otherwise last until they time out.
+        for node in gone { host.linkClosed(to: node) }
         if host.index == 0 { update(&controlLinks, .control, topology, host, services) }
         for connection in accepted.values { connection.castOutIfGone() }
     }

@@ -39,6 +39,8 @@ struct KeyLocks: Sendable {
         var claim: TransactionClaim?
         /// Whether its transaction is being recovered.
         var isRecovering = false
+        /// The end of its last renewal.
+        var renewedUntilNs: UInt64 = 0
         /// Nil for a round of this shard.
         var check: Check?
         var isGranted = false
@@ -199,7 +201,8 @@ struct KeyLocks: Sendable {
                 let claim = lock.claim, claim.id.usesIntents
             else { return }
             let ms = UInt64(claim.leaseMs) + UInt64(Self.leaseMsMax)
-            lock.expiresNs = min(lock.expiresNs, now.monotonicNs + ms * 1_000_000)
+            lock.expiresNs = min(
+                lock.expiresNs, max(lock.renewedUntilNs, now.monotonicNs + ms * 1_000_000))
         }
     }
 

@@ -14,7 +14,8 @@ extension Coordination {
         // Locks outlast the branch that they protect.
         keyLocks.updateAll { lock in
             guard lock.claim?.id == id, !lock.isRecovering else { return }
-            lock.expiresNs = max(lock.expiresNs, untilNs + Branch.shortLeaseNs)
+            lock.renewedUntilNs = untilNs + Branch.shortLeaseNs
+            lock.expiresNs = max(lock.expiresNs, lock.renewedUntilNs)
         }
         for lane in queues.allLanes {
             let request = queues[queues.head(of: lane)].command.request

@@ -15,6 +15,9 @@ internal import MartletReplication
 extension Coordination {
     /// After this long, an intent that keeps later entries in the log is moved to its end.
     private static let intentMoveNs: UInt64 = 100_000_000
+    /// What each of the shard's locks adds to the pauses between scans and between moves, which keeps
+    /// the cost of a large transaction linear.
+    private static let (scanNsPerLock, moveNsPerLock): (UInt64, UInt64) = (20_000, 400_000)
 
     mutating func beginLock(
         _ command: PendingCommand, _ staged: StagedObject, after last: UInt64,
@@ -161,7 +164,9 @@ extension Coordination {
         }
         let released = state.locks.removeValue(forKey: lock.key)
         invariant(released?.id == lock.id, "the transaction does not hold the lock")
-        if let place = state.intents.lastIndex(where: { $0.key == lock.key && $0.id == lock.id }) {
+        if let place = state.intents.lastIndex(where: {
+            $0.key.position == lock.key.position && $0.key == lock.key && $0.id == lock.id
+        }) {
             if let entry {
                 state.intents[place].successor = (entry, true)
             } else {
@@ -177,7 +182,11 @@ extension Coordination {
 
     mutating func tickLocks(_ partition: PartitionID, _ context: inout ShardContext) {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
-        guard logs.lockCount > 0, logs.all[index].state?.isServing == true else { return }
+        let count = UInt64(logs.lockCount)
+        guard count > 0, logs.all[index].state?.isServing == true,
+            logs.all[index].state?.nextScanNs ?? 0 <= nowNs
+        else { return }
+        logs.all[index].state?.nextScanNs = nowNs + count * Self.scanNsPerLock
         let hasExpired =
             logs.all[index].state?.locks.values.contains { $0.expiresNs <= nowNs } == true
         for lock in hasExpired ? logs.all[index].state?.sortedLocks ?? [] : []
@@ -192,7 +201,9 @@ extension Coordination {
         let intents = logs.all[index].state?.intents ?? []
         guard logs.all[index].replica.count > intents.count else { return }
         for (place, intent) in intents.enumerated()
-        where intent.successor == nil && nowNs >= intent.sinceNs + Self.intentMoveNs {
+        where intent.successor == nil
+            && nowNs >= intent.sinceNs + Self.intentMoveNs + count * Self.moveNsPerLock
+        {
             let copy = logs.append(.intent(PeerKey(intent.key), intent.id), to: partition, &context)
             logs.all[index].state?.intents[place].successor = (copy, false)
         }

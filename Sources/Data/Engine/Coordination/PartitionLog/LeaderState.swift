@@ -27,6 +27,10 @@ struct LeaderState: Sendable {
         var branch: Branch?
         var isPrepared = false
         var expiresNs: UInt64
+
+        fileprivate mutating func renew(for holder: TransactionID, untilNs: UInt64) {
+            if id == holder, branch != nil, expiresNs > 0 { expiresNs = max(expiresNs, untilNs) }
+        }
     }
 
     /// An intent that must stay in the log, until its successor is committed.
@@ -54,6 +58,8 @@ struct LeaderState: Sendable {
     /// Looked up, or iterated in sorted order.
     var locks: [ObjectKey: Lock] = [:]
     var intents: [Intent] = []
+    /// When to look for expired locks and old intents again.
+    var nextScanNs: UInt64 = 0
     /// The keys that were read from a quorum since the election. Looked up and never iterated.
     var currentKeys: Set<ObjectKey> = []
     /// `ShardCounters.recordsRepaired` when the store was last trusted.
@@ -85,6 +91,15 @@ struct LeaderState: Sendable {
             $0.key.position == $1.key.position
                 ? $0.key.bytes.lexicographicallyPrecedes($1.key.bytes)
                 : $0.key.position < $1.key.position
+        }
+    }
+
+    /// The result does not depend on the order of iteration.
+    mutating func renewLocks(of id: TransactionID, untilNs: UInt64) {
+        var index = locks.startIndex
+        while index != locks.endIndex {
+            locks.values[index].renew(for: id, untilNs: untilNs)
+            index = locks.index(after: index)
         }
     }
 

@@ -123,9 +123,8 @@ extension PartitionLogs {
     }
 
     mutating func renewLocks(of id: TransactionID, untilNs: UInt64) {
-        for (lock, partition) in locks
-        where lock.id == id && lock.branch != nil && lock.expiresNs > 0 {
-            all[partition.index].state?.locks[lock.key]?.expiresNs = max(lock.expiresNs, untilNs)
+        for partition in active where lockCount > 0 {
+            all[partition.index].state?.renewLocks(of: id, untilNs: untilNs)
         }
     }
 
