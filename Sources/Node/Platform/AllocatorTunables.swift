@@ -14,8 +14,8 @@ public enum AllocatorTunables {
     /// (setuid, file capabilities): without this one it would begin again for ever.
     private static let mark = "MARTLET_LARGE_PAGES"
 
-    /// Re-executes the program with them, so it must be called first. Returns if `hugetlb` is set already,
-    /// to any value, or if the system refuses.
+    /// Re-executes the program with them, so it must be called first. Returns if `hugetlb` is set
+    /// already, to any value, or if the system refuses.
     public static func apply() {
         let given = unsafe getenv(variable).map { unsafe String(cString: $0) } ?? ""
         guard !given.contains(wanted[0].name), unsafe getenv(mark) == nil else { return }

@@ -337,7 +337,11 @@ extension ClusterScenarios.ClientLibraryScenarios {
         try wait(for: "the last node to notice") {
             try cluster[0].call("SET", "key", "1").isError("NOQUORUM")
         }
-        let error = await #expect(throws: ClientError.self) { try await client.set("key", to: 2) }
+        // Until the client has noticed too, it may send the write to a node that was killed.
+        var error: ClientError?
+        for _ in 0..<10 where error == nil || error?.code == .disconnected {
+            error = await #expect(throws: ClientError.self) { try await client.set("key", to: 2) }
+        }
         #expect(error?.code == .noQuorum)
         let modest = try cluster.client { $0.consistency = Consistency(r: .one, w: .one) }
         #expect(try await modest.get("key") != nil)

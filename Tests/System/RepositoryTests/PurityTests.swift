@@ -45,14 +45,14 @@ import Testing
     }
 
     /// A set or a dictionary iterates in another order in every process. Putting one in order first
-    /// is fine.
+    /// is fine, and so is access to one value by its index.
     @Test func `pure targets do not iterate sets and dictionaries`() {
         for file in Self.files {
             for name in Self.unorderedNames(in: file) {
                 let walks =
                     "\\bin (self\\.)?\(name)\\b(\\.keys|\\.values)? *(where|\\{)"
-                    + "|\\b\(name)\\.(keys|values|first|map|filter|forEach|reduce|compactMap|flatMap"
-                    + "|enumerated|min|max|popFirst|randomElement)\\b"
+                    + "|\\b\(name)\\.(keys|values(?!\\[)|first|map|filter|forEach|reduce|compactMap"
+                    + "|flatMap|enumerated|min|max|popFirst|randomElement)\\b"
                 guard let pattern = try? Regex(walks) else { continue }
                 #expect(file.code(matching: pattern) == [])
             }

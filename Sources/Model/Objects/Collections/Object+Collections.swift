@@ -65,7 +65,7 @@ extension Object {
     /// It does not depend on the time, so an expired winner does not reveal a loser.
     var shownTable: CellTable? { shownIndex.flatMap { collections?.tables[$0] } }
 
-    /// Its index in `collections.tables`. Every command asks several times, and this copies nothing.
+    /// Its index in `collections.tables`. Every command asks several times; this copies nothing.
     var shownIndex: Int? {
         guard let tables = collections?.tables else { return nil }
         var shown: Int?

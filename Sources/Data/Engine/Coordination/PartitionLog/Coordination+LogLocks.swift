@@ -15,8 +15,8 @@ internal import MartletReplication
 extension Coordination {
     /// After this long, an intent that keeps later entries in the log is moved to its end.
     private static let intentMoveNs: UInt64 = 100_000_000
-    /// What each of the shard's locks adds to the pauses between scans and between moves, which keeps
-    /// the cost of a large transaction linear.
+    /// What each of the shard's locks adds to the pauses between scans and between moves, which
+    /// keeps the cost of a large transaction linear.
     private static let (scanNsPerLock, moveNsPerLock): (UInt64, UInt64) = (20_000, 400_000)
 
     mutating func beginLock(
