@@ -1,23 +1,26 @@
 /// How many requests of one large command may be in flight.
 ///
 /// Each pins its key's value, whose size nobody knows beforehand, and each has a timeout. So the
-/// window follows the rate of replies: it triples with each round trip while values are small, and
-/// stays small where they are large or the disk is slow.
+/// window doubles with each round of replies, until a round takes much longer than the fastest did.
 struct RequestWindow: Sendable {
-    private static let sizeMin = 16
-    private static let halfLifeNs: UInt64 = 10_000_000
+    private static let sizes = 16...LongCommands.underWayMax
+    /// What a round may take beyond twice the fastest.
+    private static let slackNs: UInt64 = 40_000_000
 
-    private var answeredCount = 0
-    private var recentCount = 0
-    private var period: UInt64 = 0
+    private var current = sizes.lowerBound
+    private var round: (answered: Int, startNs: UInt64)?
+    private var fastestNs = UInt64.max
 
     /// - Parameter answered: the number of replies so far.
     mutating func size(answered: Int, nowNs: UInt64) -> Int {
-        if answered > answeredCount {
-            let current = max(period, nowNs / Self.halfLifeNs)
-            recentCount = recentCount >> (current - period) + answered - answeredCount
-            (answeredCount, period) = (answered, current)
+        if let round {
+            guard answered >= round.answered + current else { return current }
+            let tookNs = max(nowNs, round.startNs + 1) - round.startNs
+            fastestNs = min(fastestNs, tookNs)
+            let fitting = Int(UInt64(current) * (2 * fastestNs + Self.slackNs) / tookNs)
+            current = max(min(fitting, 2 * current, Self.sizes.upperBound), Self.sizes.lowerBound)
         }
-        return Self.sizeMin + 2 * recentCount
+        round = (answered, nowNs)
+        return current
     }
 }
