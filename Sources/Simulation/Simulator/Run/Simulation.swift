@@ -366,6 +366,8 @@ final class Simulation {
         pipelines?.finish()
         scene.lastResumeNs = cluster.timeNs
         cluster.weather = Weather(messageMs: min(plan.options.weather.messageMs, 5))
+        // An unlock that overtakes its lock, which TCP rules out, would fail `checkLockTimeouts`.
+        cluster.weather.keepsOrder = plan.workloads?.isRoomy == true
         reshaping?.finish()
         guard !isBroken, reunites() else { return }
         upgrades?.finish()
