@@ -152,11 +152,11 @@ let rocksDB =
     ? ["rocksdb", "lz4", "zstd", "xxhash"]
     : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
 
-/// Lua is linked statically, so that `Sources/C/CLua` can replace cjson's buffer and wrap the
-/// `sprintf` family. `-z now` keeps a script from being suspended inside the dynamic loader.
+/// Lua is linked statically, so that `Sources/C/CLua` can replace cjson's buffer and wrap string
+/// interning and `sprintf`. `-z now` keeps a script from being suspended in the dynamic loader.
 let luaLibraries = [":liblua5.1-cjson.a", ":liblua5.1-bitop.a", ":liblua5.1.a", "crypto", "m"]
 let luaLinkerFlags =
-    ["-z", "now"]
+    ["-z", "now", "--wrap=luaS_newlstr"]
     + ["sprintf", "snprintf", "__sprintf_chk", "__snprintf_chk"].map { "--wrap=" + $0 }
 let lua: [LinkerSetting] =
     luaLibraries.map { .linkedLibrary($0) }
@@ -306,7 +306,8 @@ let package = Package(
         program(
             "martlet-dump",
             [
-                "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild", "MartletClient",
+                "AccessControl", "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild",
+                "MartletClient",
                 "Objects", "Platform", "RDB", "RESP",
             ]),
         program(

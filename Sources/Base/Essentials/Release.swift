@@ -3,5 +3,5 @@ public enum Release {
     public static let version = "0.3.0"
 
     /// The Redis release whose commands and replies are followed: clients choose features by it.
-    public static let redisVersion = "7.2.4"
+    public static let redisVersion = "7.4.0"
 }

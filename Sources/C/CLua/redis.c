@@ -18,13 +18,11 @@ int redis_raise(lua_State *L, const char *text) {
     return lua_error(L);
 }
 
-/// Lua's own conversion keeps only 14 digits.
+/// Lua's own conversion keeps only 14 digits, so the caller formats the number.
 static void output_number_argument(Machine *machine, double number) {
-    char text[32];
-    bool is_counter = number >= 1 && number < 0x1p53 && number == (double)(int64_t)number;
-    int size = is_counter ? snprintf(text, sizeof text, "%lld", (long long)number)
-                          : snprintf(text, sizeof text, "%.17g", number);
-    output_bytes(machine, martlet_lua_tag_bulk, text, (size_t)size);
+    int64_t bits;
+    memcpy(&bits, &number, sizeof bits);
+    output_number(machine, martlet_lua_tag_double, bits);
 }
 
 /// Hands the arguments to the caller and pushes its reply. Returns whether that is an error.

@@ -1,5 +1,7 @@
 // The globals that scripts see, and guards for the library functions that could crash.
 
+#include <time.h>
+
 #include "machine.h"
 
 int luaopen_bit(lua_State *L);
@@ -122,6 +124,14 @@ static int guard_tohex(lua_State *L) {
     return sandbox_proceed(L);
 }
 
+/// The processor time of the event loop's thread, in seconds.
+static int os_clock(lua_State *L) {
+    struct timespec time;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    lua_pushnumber(L, (double)time.tv_sec + (double)time.tv_nsec / 1e9);
+    return 1;
+}
+
 /// Opens a library, which makes it a global, and leaves its table on top of the stack.
 static void open_library(lua_State *L, lua_CFunction open) {
     lua_pushcfunction(L, open);
@@ -155,6 +165,10 @@ static void open_libraries(lua_State *L) {
     random_open(L);
     open_library(L, luaopen_bit);
     sandbox_guard(L, "tohex", guard_tohex);
+    lua_newtable(L);
+    lua_pushcfunction(L, os_clock);
+    lua_setfield(L, -2, "clock");
+    lua_setglobal(L, "os");
     json_open(L);
     lua_setglobal(L, "cjson");
     msgpack_open(L);

@@ -32,6 +32,10 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let userTokens = fourth
     /// Durable intents, lease renewal, and the other messages of large and grouped transactions.
     public static let intents = fourth
+    /// Commands and options that Redis has gained since 7.0, and a stream consumer's active time.
+    public static let recentCommands = fourth
+    /// Requests about another node's clients, subscribers, settings and log.
+    public static let nodeRequests = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

@@ -65,7 +65,7 @@ struct CommandRules: Sendable {
         do {
             try Self.resolve(&rule)
         } catch {
-            guard isStored else { throw error }
+            guard isStored || ForeignNames.contains(rule.target) else { throw error }
         }
         // The new rule overrides these completely.
         rules.removeAll {

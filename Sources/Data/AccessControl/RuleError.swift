@@ -16,5 +16,6 @@ enum RuleError: String, Error {
         Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not \
         have any effect. Try 'resetchannels' to start with an empty list of channels
         """
+    case databaseRule = "Database rules are not supported: use '-select' and '+select|N'"
     case patternTooLong = "The pattern is too long"
 }

@@ -30,6 +30,8 @@ struct Selector: Sendable {
         case "resetchannels": return channels = []
         case "allcommands": return commands = CommandRules(allowsAll: true)
         case "nocommands": return commands = CommandRules(allowsAll: false)
+        case "alldbs": return
+        case let word where word == "resetdbs" || word.hasPrefix("db="): throw .databaseRule
         default: break
         }
         switch rule.first?.character {

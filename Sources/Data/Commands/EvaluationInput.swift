@@ -25,6 +25,8 @@ public struct EvaluationInput: Sendable {
     public var nowMs: UInt64
     let valueSizeMax: Int
     public var replySizeMax = RequestLimits.replySizeMaxFloor
+    /// Whether the feature level allows a stream consumer's active time.
+    public var storesActiveTime = true
     private(set) var collectionSizeMax = Object.payloadSizeMax
 
     /// - Parameter string: nil if the key does not exist or has expired.
@@ -127,6 +129,12 @@ public struct EvaluationInput: Sendable {
         guard min(count, object.cellCount) * (object.meanCellSize + 24) > sizeMax, count > 1,
             object.payloadSize > sizeMax
         else { return }
+        // Cells that several nodes have incremented are much larger than what they show.
+        if count >= object.cellCount / 64, count <= sizeMax / 24, let contents,
+            min(count, object.cellCount) * (contents.size / object.cellCount + 24) <= sizeMax
+        {
+            return
+        }
         throw CommandFailure(
             "ERR the reply would exceed \(sizeMax) bytes: read the collection in parts, with "
                 + "smaller ranges or HSCAN, SSCAN or ZSCAN")

@@ -27,6 +27,8 @@ struct KeyOperation: Sendable {
         static let searchesCollection = Traits(rawValue: 1 << 6)
         /// Takes its key's lock in every consistency mode.
         static let alwaysLocks = Traits(rawValue: 1 << 7)
+        /// Needs the feature level of recent commands: release 0.2.0 could not parse it.
+        static let isRecent = Traits(rawValue: 1 << 8)
 
     }
 

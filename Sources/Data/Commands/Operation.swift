@@ -129,6 +129,8 @@ public enum Operation: Sendable, Equatable {
     /// Whether it may store data below the disk floor, since queues cannot be drained without it.
     public var mayUseReserve: Bool { traits.contains(.undoesRemoval) }
 
+    var isRecent: Bool { traits.contains(.isRecent) }
+
     /// Nil for any other operation.
     public var transactionStep: TransactionStep? {
         if case .step(let step) = self { step } else { nil }

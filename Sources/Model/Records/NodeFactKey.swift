@@ -35,6 +35,7 @@ public import MartletPlacement
 //     key "script:" 40 bytes  a loaded script, by its SHA-1 in hexadecimal (Server, `ScriptTable`)
 //     key "script-flush"    u64 (big endian), µs: the timestamp of the last SCRIPT FLUSH
 //     key "functions"       the libraries of functions (Server, `FunctionCatalog`)
+//     key "key-events"      what CONFIG SET gave notify-keyspace-events (Server, `KeyEventSetting`)
 
 /// Names of the records that a node keeps about itself, in `Family.meta`.
 public enum NodeFactKey {
@@ -55,6 +56,7 @@ public enum NodeFactKey {
     public static let raftBallot = Array("raft-ballot".utf8)
     public static let raftSnapshot = Array("raft-snapshot".utf8)
     public static let scriptFlush = Array("script-flush".utf8)
+    public static let keyEvents = Array("key-events".utf8)
     public static let functions = Array("functions".utf8)
 
     public static func script(sha: String) -> [UInt8] { Array("script:".utf8) + sha.utf8 }

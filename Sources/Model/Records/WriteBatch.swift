@@ -56,6 +56,8 @@ public struct WriteBatch: Sendable {
     /// The whole batch; nil when it has large values: see `forEachChange`.
     public var bytes: [UInt8]? { large.isEmpty ? small : nil }
 
+    public private(set) var rangeDeletionCount = 0
+
     /// How many changes the batch holds.
     public private(set) var count = 0 {
         didSet {
@@ -115,6 +117,7 @@ public struct WriteBatch: Sendable {
         append(start)
         append(end)
         count += 1
+        rangeDeletionCount += 1
     }
 
     /// What a cleared batch keeps for the next one.
@@ -127,7 +130,7 @@ public struct WriteBatch: Sendable {
         } else {
             if !large.isEmpty { large = [] }
             small.removeLast(small.count - Self.headerBytes)
-            count = 0
+            (count, rangeDeletionCount) = (0, 0)
         }
     }
 

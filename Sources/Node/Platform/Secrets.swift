@@ -33,7 +33,18 @@ public enum Secrets {
         (option ?? variable.map(trimmed)).flatMap { $0.isEmpty ? nil : $0 }
     }
 
-    private static let markers = ["password", "passwd", "requirepass", "secret", "masterauth"]
+    /// What a secret has that an editor does not show, as a predicate; nil if nothing.
+    public static func hiddenCharacter(in text: String) -> String? {
+        let scalars = text.unicodeScalars
+        if scalars.first == " " || scalars.last == " " { return "begins or ends with a space" }
+        return scalars.first { $0 != " " && $0.isInvisible }.map {
+            "includes the invisible character \($0.notation)"
+        }
+    }
+
+    private static let markers = [
+        "password", "passwd", "requirepass", "secret", "masterauth", "file-pass",
+    ]
 
     /// `text` without what looks like a secret: the credentials of a URL, and everything after a
     /// word such as `password` that one of `separators` follows.
@@ -58,5 +69,18 @@ public enum Secrets {
             }
         }
         return String(decoding: bytes, as: UTF8.self)
+    }
+}
+
+extension Unicode.Scalar {
+    /// Whether an editor shows it as a space or not at all.
+    public var isInvisible: Bool {
+        properties.isWhitespace || [.control, .format].contains(properties.generalCategory)
+    }
+
+    /// Such as `U+00A0`.
+    public var notation: String {
+        let digits = String(value, radix: 16, uppercase: true)
+        return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
     }
 }

@@ -10,10 +10,11 @@ public import MartletScriptInterface
 ///
 /// Confined to one thread.
 public final class ScriptEngine: ScriptInterpreter {
-    /// `compile` and `load` hold the thread, so they get a number of half-millisecond slices.
+    /// `compile` and `load` get a number of half-millisecond slices.
     /// Counting slices instead of time keeps a busy machine from refusing valid code.
     private static let compileSlicesMax = 40
-    private static let registerSlicesMax = 10
+    private static let registerSlicesMax = 1000
+    private static let registerSlicesPerCall = 4
 
     private let pool = MachinePool()
     private var cache = ScriptCache()
@@ -53,37 +54,49 @@ public final class ScriptEngine: ScriptInterpreter {
             (flags, source) = (try line.scriptFlags(), line.rest)
         }
         let chunk = ScriptChunk(key: sha, source: source, isLibrary: false)
-        _ = try complete(
-            .compile, chunk, slicesMax: Self.compileSlicesMax,
-            timeout: "ERR Error compiling script (new function): the script is too large")
+        guard try Self.advance(start(.compile, chunk), slices: Self.compileSlicesMax) != nil else {
+            throw ScriptError("ERR Error compiling script (new function): the script is too large")
+        }
         let script = Script(
             sha: sha, body: body, flags: flags, hasShebang: hasShebang, chunk: chunk)
         cache.insert(script)
         return script
     }
 
-    /// Runs a library's body to learn its functions. The engine does not keep the library.
-    ///
-    /// - Parameter options: the limits of that run.
-    public func load(library code: [UInt8], options: ScriptOptions = ScriptOptions())
-        throws(ScriptError) -> Library
-    {
+    public func chunk(ofLibrary code: [UInt8]) throws(ScriptError) -> ScriptChunk {
+        ScriptChunk(
+            key: "library " + Self.sha1Hex(code), source: try Self.shebang(ofLibrary: code).rest,
+            isLibrary: true)
+    }
+
+    private static func shebang(ofLibrary code: [UInt8]) throws(ScriptError) -> Shebang {
         guard Shebang.isPresent(in: code) else { throw ScriptError("ERR Missing library metadata") }
         guard let line = Shebang(code) else { throw ScriptError("ERR Invalid library metadata") }
-        let name = try line.libraryName()
-        let chunk = ScriptChunk(
-            key: "library " + Self.sha1Hex(code), source: line.rest, isLibrary: true)
-        _ = try complete(
-            .compile, chunk, slicesMax: Self.compileSlicesMax,
-            timeout: "ERR Error compiling function: the library is too large")
-        let registered = try complete(
-            .register, chunk, slicesMax: Self.registerSlicesMax, options: options,
-            timeout: "ERR Error registering functions: ERR FUNCTION LOAD timeout")
-        guard case .array(let entries) = registered, !entries.isEmpty else {
-            throw ScriptError("ERR No functions registered")
+        return line
+    }
+
+    /// The engine does not keep the library.
+    public func load(library code: [UInt8], options: ScriptOptions) throws(ScriptError)
+        -> LibraryLoad
+    {
+        let name = try Self.shebang(ofLibrary: code).libraryName()
+        let chunk = try chunk(ofLibrary: code)
+        let run = start(.register, chunk, options: options)
+        var slicesLeft = Self.registerSlicesMax
+        return { () throws(ScriptError) in
+            guard slicesLeft > 0 else {
+                throw ScriptError("ERR Error registering functions: ERR FUNCTION LOAD timeout")
+            }
+            slicesLeft -= Self.registerSlicesPerCall
+            guard let registered = try Self.advance(run, slices: Self.registerSlicesPerCall) else {
+                return nil
+            }
+            guard case .array(let entries) = registered, !entries.isEmpty else {
+                throw ScriptError("ERR No functions registered")
+            }
+            let functions = entries.compactMap { Self.function(describedBy: $0, in: chunk) }
+            return Library(name: name, code: code, functions: functions)
         }
-        let functions = entries.compactMap { Self.function(describedBy: $0, in: chunk) }
-        return Library(name: name, code: code, functions: functions)
     }
 
     /// Nothing runs before the first `resume`.
@@ -108,15 +121,17 @@ public final class ScriptEngine: ScriptInterpreter {
         return ScriptRun(machine: machine, pool: pool)
     }
 
-    /// Runs a job that makes no requests to its end.
-    private func complete(
-        _ kind: martlet_lua_job_kind, _ chunk: ScriptChunk, slicesMax: Int,
-        options: ScriptOptions = ScriptOptions(), timeout: String
-    ) throws(ScriptError) -> Reply {
+    private func start(
+        _ kind: martlet_lua_job_kind, _ chunk: ScriptChunk, options: ScriptOptions = ScriptOptions()
+    ) -> ScriptRun {
         let machine = pool.take()
         machine?.start(kind, chunk, name: "", keys: [], arguments: [], options: options)
-        let run = ScriptRun(machine: machine, pool: pool)
-        for _ in 0..<slicesMax {
+        return ScriptRun(machine: machine, pool: pool)
+    }
+
+    /// Runs a job that makes no requests. Returns nil if it has not ended.
+    private static func advance(_ run: ScriptRun, slices: Int) throws(ScriptError) -> Reply? {
+        for _ in 0..<slices {
             switch run.resume(with: nil) {
             case .finished(let result), .aborted(let result):
                 if case .error(let message) = result { throw ScriptError(message) }
@@ -124,7 +139,7 @@ public final class ScriptEngine: ScriptInterpreter {
             case .yielded, .log, .call, .checkPermission: continue
             }
         }
-        throw ScriptError(timeout)
+        return nil
     }
 
     private static func function(describedBy entry: Reply, in chunk: ScriptChunk) -> Library

@@ -78,7 +78,12 @@ final class ScriptRun: ScriptCoroutine {
     }
 
     private func command(of machine: Machine) -> [[UInt8]] {
-        (0..<machine.nextToken().value).map { _ in machine.nextToken().bytes }
+        (0..<machine.nextToken().value).map { _ in
+            let (tag, bits, bytes) = machine.nextToken()
+            guard tag == .double else { return bytes }
+            // Adding zero turns -0 into 0.
+            return Array((Double(bitPattern: UInt64(bitPattern: bits)) + 0).replyText.utf8)
+        }
     }
 
     private func readResult() -> ScriptStep {

@@ -57,6 +57,7 @@ extension [Assignment] {
     func apply(to configuration: inout Configuration) throws(ConfigurationError) -> [String] {
         var warnings: [String: String] = [:]
         var applied: [Assignment] = []
+        var problems: [ConfigurationError] = []
         for var assignment in self {
             do throws(ConfigurationError) {
                 let same = applied.firstIndex {
@@ -69,9 +70,10 @@ extension [Assignment] {
                 applied.append(assignment)
                 warnings[assignment.setting.name] = try assignment.apply(to: &configuration)
             } catch {
-                throw .at(place: assignment.place, error)
+                problems.append(.at(place: assignment.place, error))
             }
         }
+        try ConfigurationError.check(problems)
         return warnings.values.sorted()
     }
 

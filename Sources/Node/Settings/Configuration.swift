@@ -32,7 +32,10 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var tls = TLSMode.no
     public internal(set) var tlsCertificateFile = ""
     public internal(set) var tlsKeyFile = ""
+    public internal(set) var tlsPassphrase = Secret("")
+    public internal(set) var tlsPassphraseFile = ""
     public internal(set) var tlsCAFile = ""
+    public internal(set) var tlsClientCAFile = ""
     public internal(set) var tlsClientAuthentication = TLSMode.yes
     public internal(set) var tlsProtocols = TLSProtocols.both
     public internal(set) var tlsPeerName = ""
@@ -52,6 +55,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var rebalance = RebalanceMode.auto
     public internal(set) var rebalanceSettleMs = 0
     public internal(set) var isClusterMode = false
+    public internal(set) var sentinelName = ""
     public internal(set) var probePeriodMs = 0
 
     // Replication.

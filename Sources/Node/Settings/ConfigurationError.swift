@@ -22,8 +22,20 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
     case noFile
     /// One of the above at a line of a file or an argument of the command line.
     indirect case at(place: String, ConfigurationError)
+    /// Two or more, none of them of this case.
+    case several([ConfigurationError])
 
-    /// One line that says what is wrong, and where. It quotes nothing that may be a secret.
+    /// Throws unless there is no problem.
+    static func check(_ problems: [ConfigurationError]) throws(ConfigurationError) {
+        let all = problems.flatMap(\.problems)
+        if let first = all.first { throw all.count == 1 ? first : .several(all) }
+    }
+
+    public var problems: [ConfigurationError] {
+        if case .several(let all) = self { all } else { [self] }
+    }
+
+    /// One line per problem, with its place. It quotes nothing that may be a secret.
     public var description: String {
         switch self {
         case .unknown(let name, let suggestion):
@@ -42,6 +54,7 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
         case .malformed(let reason), .file(let reason): reason
         case .noFile: "the server was started without a configuration file"
         case .at(let place, let error): "\(place): \(error)"
+        case .several(let all): all.map(\.description).joined(separator: "\n")
         }
     }
 
@@ -60,6 +73,7 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
             name
         case .malformed, .file, .noFile: nil
         case .at(_, let error): error.name
+        case .several(let all): all[0].name
         }
     }
 }

@@ -8,6 +8,7 @@ struct ConfigurationFile {
         var assignments: [Assignment] = []
         /// Indexed by the number in `Assignment.Source.file`.
         var paths: [String] = []
+        var problems: [ConfigurationError] = []
     }
 
     private static let filesMax = 256
@@ -24,19 +25,29 @@ struct ConfigurationFile {
         guard let texts = TextFile.lines(of: contents) else {
             throw .file("\(path): not a text in UTF-8")
         }
+        var problems: [ConfigurationError] = []
         for (index, text) in texts.enumerated() {
             do throws(ConfigurationError) {
                 lines.append(try ConfigurationLine(text))
             } catch {
-                throw .at(place: "\(path):\(index + 1)", error)
+                problems.append(.at(place: "\(path):\(index + 1)", error))
             }
         }
+        try ConfigurationError.check(problems)
     }
 
     /// The file's assignments, with those of each included file in the place of its `include`.
     func expanded(ignoringUnknown: Bool = false) throws(ConfigurationError) -> Expansion {
         var expansion = Expansion()
         try expand(into: &expansion, within: [], ignoringUnknown: ignoringUnknown)
+        if !expansion.problems.isEmpty {
+            // The same start also names the invalid values of the other lines.
+            var scratch = Configuration()
+            do { try expansion.assignments.apply(to: &scratch) } catch {
+                expansion.problems.append(error)
+            }
+        }
+        try ConfigurationError.check(expansion.problems)
         return expansion
     }
 
@@ -55,6 +66,7 @@ struct ConfigurationFile {
             guard let name = line.words.first else { continue }
             let (texts, place) = (Array(line.words.dropFirst()), "\(path):\(index + 1)")
             let isInclude = name.lowercased() == "include"
+            let earlierCount = expansion.problems.count
             do throws(ConfigurationError) {
                 if isInclude {
                     for included in try includedPaths(texts) {
@@ -67,7 +79,10 @@ struct ConfigurationFile {
                     expansion.assignments.append(assignment)
                 }
             } catch {
-                guard ignoringUnknown, !isInclude else { throw .at(place: place, error) }
+                if !ignoringUnknown || isInclude { expansion.problems += error.problems }
+            }
+            for new in earlierCount..<expansion.problems.count {
+                expansion.problems[new] = .at(place: place, expansion.problems[new])
             }
         }
     }

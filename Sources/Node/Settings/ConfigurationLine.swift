@@ -1,3 +1,5 @@
+internal import MartletPlatform
+
 /// One line of a configuration file: `name value`, `name=value` or `name: value`, with `#`
 /// comments and Redis' quoting.
 struct ConfigurationLine {

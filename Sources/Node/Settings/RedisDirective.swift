@@ -117,12 +117,12 @@ extension RedisDirective {
         "client-output-buffer-limit": "use 'client-output-limit'",
         "logfile syslog-*": "logs go to the standard error; see 'log-level' and 'log-format'",
         "daemonize pidfile supervised": "the server runs in the foreground",
-        "user acl*": "users are stored in the cluster; create them with ACL SETUSER",
+        "user acl*":
+            "users are stored in the cluster; use ACL SETUSER or 'martlet-dump import-users'",
         "rename-command": "commands cannot be renamed; 'flush no' disables FLUSHALL and FLUSHDB",
         "tls-port tls-replication tls-cluster":
             "'tls yes' encrypts the client, peer and admin ports",
         "tls-client-*": "a node uses 'tls-cert-file' for outgoing connections too",
-        "tls-key-file-pass": "the key must be unencrypted",
         "tls-ca-cert-dir": "put the CAs into 'tls-ca-cert-file'",
         "tls-ciphers tls-ciphersuites tls-dh-* tls-prefer-* tls-session-*": "remove it",
         "tcp-backlog always-show-logo set-proc-title proc-title-template locale-collate lazyfree-* oom-score-* disable-thp activerehashing dynamic-hz jemalloc-* loadmodule hash-max-* list-* set-max-* zset-max-* hll-* stream-node-* active-defrag-*":

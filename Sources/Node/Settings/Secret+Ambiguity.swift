@@ -10,10 +10,7 @@ extension Secret {
     static func ambiguity(of text: String) -> String? {
         let scalars = text.unicodeScalars
         guard let first = scalars.first, let last = scalars.last else { return nil }
-        if first == " " || last == " " { return "begins or ends with a space" }
-        if let hidden = scalars.first(where: { $0 != " " && $0.isInvisible }) {
-            return "includes the invisible character \(hidden.notation)"
-        }
+        if let hidden = Secrets.hiddenCharacter(in: text) { return hidden }
         if isInQuotes(text) { return "includes the quotation marks around it" }
         if first == "=" || first == ":" { return "includes the separator before it" }
         if last == ";" || last == "," { return "includes the punctuation after it" }
@@ -40,18 +37,5 @@ extension Secret {
         let setting =
             Setting.named(name) ?? Setting.all.first { Environment.variable(for: $0.name) == name }
         return name != text && setting?.isSecret == true
-    }
-}
-
-extension Unicode.Scalar {
-    /// Whether an editor shows it as a space or not at all.
-    var isInvisible: Bool {
-        properties.isWhitespace || [.control, .format].contains(properties.generalCategory)
-    }
-
-    /// Such as `U+00A0`.
-    var notation: String {
-        let digits = String(value, radix: 16, uppercase: true)
-        return "U+" + String(repeating: "0", count: max(0, 4 - digits.count)) + digits
     }
 }

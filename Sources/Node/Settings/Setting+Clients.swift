@@ -99,12 +99,23 @@ extension Setting {
             Running scripts also count towards 'client-memory'.
             """),
         Setting(
+            .clients, "sentinel-name", \.sentinelName,
+            BoundedText(range: 1...255, placeholder: "NAME"),
+            default: "mymaster", isChangeable: true, agreement: .same,
+            "the service name that Sentinel clients ask for",
+            """
+            Every node answers Sentinel's discovery commands on its client port, and names a node
+            that is up as the master of this service.
+            """),
+        Setting(
             .clients, "notify-keyspace-events", \.keyEventClasses, EventLetters(),
             default: "", isChangeable: true,
             "classes of keyspace notifications to publish",
             """
             Redis' letters, for example KEA for nearly all events or Ex for expired keys. The
             cluster publishes what any running node asks for. Every event is sent to every node.
+            CONFIG SET changes it on all reachable nodes, and lasts until the configured value
+            changes.
             """),
         Setting(
             .clients, "tracking-table-max-keys", \.trackedKeysMax, Count(0...1_000_000_000),

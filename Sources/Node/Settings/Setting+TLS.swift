@@ -1,3 +1,5 @@
+internal import MartletPlatform
+
 /// Whether connections are encrypted.
 public enum TLSMode: String, CaseIterable, Sendable {
     case no
@@ -34,16 +36,38 @@ extension Setting {
             """),
         Setting(
             .tls, "tls-key-file", \.tlsKeyFile, file, default: "", isChangeable: true,
-            "the private key of 'tls-cert-file' (PEM, unencrypted)",
+            "the private key of 'tls-cert-file' (PEM)",
             """
             Only the user that runs the node should be able to read it.
+            """),
+        Setting(
+            .tls, "tls-key-file-pass", \.tlsPassphrase, Password(), default: "", isChangeable: true,
+            "the passphrase of an encrypted 'tls-key-file'",
+            """
+            Use 'tls-key-file-pass-file' or the configuration file: every user of the machine can
+            read the command line.
+            """),
+        Setting(
+            .tls, "tls-key-file-pass-file", \.tlsPassphraseFile, file, default: "",
+            "file whose first line is the key's passphrase",
+            """
+            An alternative to 'tls-key-file-pass'; it works like 'password-file'.
             """),
         Setting(
             .tls, "tls-ca-cert-file", \.tlsCAFile, file, default: "", isChangeable: true,
             "the CAs that issue the certificates of nodes and clients (PEM)",
             """
             It must include the CA of the node's own certificate. While a CA is being replaced, it
-            holds the old and the new one.
+            holds the old and the new one. Empty, for a certificate from a public CA: nodes trust
+            the system's CAs and the chain in 'tls-cert-file'. Anyone can get such a certificate, so
+            nodes then need 'cluster-secret', and client certificates need 'tls-client-ca-file'.
+            """),
+        Setting(
+            .tls, "tls-client-ca-file", \.tlsClientCAFile, file, default: "", isChangeable: true,
+            "the CAs that issue the certificates of clients (PEM)",
+            """
+            The client and admin ports trust these instead of 'tls-ca-cert-file'. The peer port
+            never trusts them.
             """),
         Setting(
             .tls, "tls-auth-clients", \.tlsClientAuthentication, TLSModeType(), default: "yes",
@@ -78,13 +102,30 @@ extension Configuration {
         guard tls != .no else { return }
         let files = [
             ("tls-cert-file", tlsCertificateFile), ("tls-key-file", tlsKeyFile),
-            ("tls-ca-cert-file", tlsCAFile),
         ]
-        guard let missing = files.first(where: { $0.1.isEmpty })?.0 else { return }
+        guard let missing = files.first(where: { $0.1.isEmpty })?.0 else {
+            return try checkPublicCA()
+        }
         throw .conflict(
             name: missing,
             reason: "'tls' is \(tls.rawValue), but '\(missing)' is not set ('martletctl tls init' "
                 + "creates certificates)")
+    }
+
+    /// Without a CA file, a valid certificate says nothing about who has connected.
+    private func checkPublicCA() throws(ConfigurationError) {
+        guard tlsCAFile.isEmpty else { return }
+        let advice: String
+        if tlsClientAuthentication != .no, tlsClientCAFile.isEmpty {
+            advice = "clients: set it or 'tls-client-ca-file', or use 'tls-auth-clients no'"
+        } else if !peerListen.isLoopback, !clusterSecret.isSet {
+            advice = "nodes: set it or 'cluster-secret'"
+        } else {
+            return
+        }
+        throw .conflict(
+            name: "tls-ca-cert-file",
+            reason: "'tls-ca-cert-file' is not set, so certificates cannot identify \(advice)")
     }
 }
 

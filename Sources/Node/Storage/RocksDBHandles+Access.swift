@@ -161,10 +161,10 @@ extension RocksDBHandles {
         if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
     }
 
-    func flush(_ families: [Family] = Family.allCases) throws(StorageError) {
+    func flush(_ families: [Family] = Family.allCases, waits: Bool = true) throws(StorageError) {
         let options: OpaquePointer = unsafe rocksdb_flushoptions_create()
         defer { unsafe rocksdb_flushoptions_destroy(options) }
-        unsafe rocksdb_flushoptions_set_wait(options, 1)
+        unsafe rocksdb_flushoptions_set_wait(options, waits ? 1 : 0)
         for family in families {
             var status: StatusPointer = nil
             unsafe rocksdb_flush_cf(database, options, pointer(family), &status)

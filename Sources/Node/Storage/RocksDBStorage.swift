@@ -19,6 +19,9 @@ public final class RocksDBStorage: StorageEngine {
     /// What opening an existing directory may write besides its WAL: manifest, options, log.
     static let openBytes: UInt64 = 16 << 20
 
+    /// Range deletions after which the memtables are flushed: 16 times `FLUSHALL` by default.
+    static let rangeDeletionsMax = 4096
+
     public let options: StorageOptions
 
     /// Whether nothing shows that the directory is other than the one that the last run left. The
@@ -45,6 +48,7 @@ public final class RocksDBStorage: StorageEngine {
     /// taken since. RocksDB tries again every five seconds.
     private let isFlushMissing = Atomic(false)
     private let freeBytesNow = Atomic<UInt64>(0)
+    private let rangeDeletions = Atomic<Int>(0)
     private let bytesSinceSpaceCheck = Atomic<Int>(0)
 
     /// Opens the database in `options.directory`, or creates it.
@@ -231,7 +235,26 @@ public final class RocksDBStorage: StorageEngine {
         if result != .wouldStall, isFlushMissing.load(ordering: .relaxed) != (result == .diskFull) {
             isFlushMissing.store(result == .diskFull, ordering: .relaxed)
         }
+        if batch.rangeDeletionCount > 0, result == .written {
+            note(rangeDeletions: batch.rangeDeletionCount)
+        }
         return result
+    }
+
+    /// After each range deletion, the next read sorts all those of the memtable again. They are too
+    /// small to fill it, so it is flushed early, whenever that cannot stall a write.
+    private func note(rangeDeletions count: Int) {
+        guard rangeDeletions.add(count, ordering: .relaxed).newValue >= Self.rangeDeletionsMax,
+            spaceState == .ample, !isRecovered
+        else { return }
+        let ready = [Family.objects, .hints, .trees].filter {
+            handles.property(.immutableMemtables, $0) < RocksDBOptions.memtablesPerFlush
+                && handles.property(.level0Files, $0) <= RocksDBOptions.level0CompactionFiles
+        }
+        guard ready.contains(.objects) else { return }
+        rangeDeletions.store(0, ordering: .relaxed)
+        // The batch is written. The next write reports what has kept the flush from starting.
+        try? handles.flush(ready, waits: false)
     }
 
     public func sync() throws(StorageError) {

@@ -32,8 +32,7 @@ final class OpenSSL: @unchecked Sendable {
     let setOptions: @convention(c) (Handle, UInt64) -> UInt64
     let setTicketCount: @convention(c) (Handle, Int) -> Int32
     let setCiphers: @convention(c) (Handle, Text) -> Int32
-    let setPassphraseReader:
-        @convention(c) (Handle, @convention(c) (Bytes, Int32, Int32, Bytes) -> Int32) -> Void
+    let setPassphrase: @convention(c) (Handle, Text) -> Void
     let useChainFile: @convention(c) (Handle, Text) -> Int32
     let useKeyFile: @convention(c) (Handle, Text, Int32) -> Int32
     let checkKey: @convention(c) (Handle) -> Int32
@@ -108,7 +107,7 @@ final class OpenSSL: @unchecked Sendable {
         unsafe setOptions = try unsafe find("SSL_CTX_set_options")
         unsafe setTicketCount = try unsafe find("SSL_CTX_set_num_tickets")
         unsafe setCiphers = try unsafe find("SSL_CTX_set_cipher_list")
-        unsafe setPassphraseReader = try unsafe find("SSL_CTX_set_default_passwd_cb")
+        unsafe setPassphrase = try unsafe find("SSL_CTX_set_default_passwd_cb_userdata")
         unsafe useChainFile = try unsafe find("SSL_CTX_use_certificate_chain_file")
         unsafe useKeyFile = try unsafe find("SSL_CTX_use_PrivateKey_file")
         unsafe checkKey = try unsafe find("SSL_CTX_check_private_key")

@@ -27,10 +27,13 @@ public final class TLSContext: @unchecked Sendable {
     ///
     /// - Parameters:
     ///   - certificateFile: the certificate to present, followed by any intermediate CAs.
-    ///   - keyFile: its unencrypted key; nil if that is in `certificateFile`.
+    ///   - keyFile: its key; nil if that is in `certificateFile`.
     ///   - caFile: the CAs to trust; nil for those of the system.
+    ///   - trustsSystem: whether to trust those of the system beside `caFile`.
+    ///   - passphrase: of an encrypted key.
     public init(
-        certificateFile: String?, keyFile: String?, caFile: String?,
+        certificateFile: String?, keyFile: String?, caFile: String?, trustsSystem: Bool = false,
+        passphrase: String = "",
         versions: ClosedRange<Version> = .tls12 ... .tls13
     ) throws(TLSError) {
         let library = try OpenSSL.shared()
@@ -41,13 +44,14 @@ public final class TLSContext: @unchecked Sendable {
         unsafe self.handle = handle
         try restrict(to: versions)
         if let certificateFile {
-            try present(certificateFile, keyFile: keyFile ?? certificateFile)
+            try present(certificateFile, keyFile: keyFile ?? certificateFile, passphrase)
         } else if let keyFile {
             throw TLSError("the key \(keyFile) was given without a certificate")
         }
         if let caFile {
             try check(unsafe library.trustFile(handle, caFile), "load the CA file \(caFile)")
-        } else {
+        }
+        if caFile == nil || trustsSystem {
             try check(unsafe library.trustSystem(handle), "load the system's CAs")
         }
         library.clearErrors()
@@ -69,14 +73,19 @@ public final class TLSContext: @unchecked Sendable {
         _ = unsafe library.setTicketCount(handle, 0)
     }
 
-    private func present(_ certificateFile: String, keyFile: String) throws(TLSError) {
-        // Otherwise OpenSSL would ask for a passphrase on the terminal.
-        unsafe library.setPassphraseReader(handle) { _, _, _, _ in -1 }
+    private func present(_ certificateFile: String, keyFile: String, _ passphrase: String)
+        throws(TLSError)
+    {
         // The key first, so that a mismatch is reported by the last step whatever the key's type.
         let pem: Int32 = 1
-        try check(
-            unsafe library.useKeyFile(handle, keyFile, pem),
-            "load \(keyFile) as an unencrypted PEM key")
+        let status = unsafe passphrase.withCString { text in
+            // Also an empty one, or OpenSSL would ask on the terminal.
+            unsafe library.setPassphrase(handle, text)
+            defer { unsafe library.setPassphrase(handle, nil) }
+            return unsafe library.useKeyFile(handle, keyFile, pem)
+        }
+        let form = passphrase.isEmpty ? "an unencrypted PEM key" : "a PEM key with the passphrase"
+        try check(status, "load \(keyFile) as \(form)")
         try check(
             unsafe library.useChainFile(handle, certificateFile),
             "load \(certificateFile) as a PEM certificate")

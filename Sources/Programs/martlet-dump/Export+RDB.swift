@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
@@ -8,7 +9,7 @@ extension Export {
         let readers = try await readers()
         let file = try SequentialFile(options.path, for: .creating)
         do {
-            var writer = RDBWriter(version: version)
+            var writer = RDBWriter(version: version, listpacks: options.listpacks ?? .old)
             for reader in readers {
                 if reader.database != 0 { writer.select(database: UInt8(reader.database)) }
                 try await reader.readAll(from: DatabaseReader.firstCursor) { keys, _ in
@@ -36,6 +37,12 @@ extension Export {
         }
         if value.hasFieldExpiry, !version.hasFieldExpiry {
             progress.omissions.note("hash field expiries (see --rdb-version)", name: key.name)
+        }
+        if options.listpacks == nil, ListpackFormat.matters(for: value) {
+            CommandLineTool.write(
+                "martlet-dump: warning: the stream '\(key.name.percentEncoded)' in this file would "
+                    + "crash Redis 8.8 and Valkey 9.1: export for them with '--listpacks new'\n",
+                to: .error)
         }
         writer.append(
             key: key.name, value: value, deadlineMs: key.deadlineMs > 0 ? key.deadlineMs : nil)

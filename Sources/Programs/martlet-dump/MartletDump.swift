@@ -33,6 +33,10 @@ typealias Failure = CommandLineTool.Failure
         var progress = Progress()
         switch options.action {
         case .list: return try list(options.path)
+        case .importUsers:
+            let isWhole = try await UserImport(options.path).run(
+                configuration(options), wantsJSON: options.wantsJSON)
+            exit(isWhole ? 0 : partialStatus)
         case .export:
             let work = try await Export(
                 databases: Databases(configuration(options)), options: options)

@@ -2,12 +2,16 @@ internal import MartletPlatform
 internal import MartletRDB
 
 struct Options {
-    enum Action: String { case export, `import`, list }
+    enum Action: String {
+        case export, `import`, list
+        case importUsers = "import-users"
+    }
 
     static let help = """
         Usage: martlet-dump export [OPTION]... FILE
                martlet-dump import [OPTION]... FILE
                martlet-dump list FILE
+               martlet-dump import-users [OPTION]... FILE
 
         'export' writes the keys of a running cluster to FILE, each with its siblings, causal
         context and expiry. It is not a snapshot: each key is saved as it was when it was read.
@@ -23,6 +27,9 @@ struct Options {
         module types, is named and counted. An AOF replaces every key that it names, and is always
         replayed from its start.
 
+        'import-users' reads an ACL file of Redis or Valkey, and replaces the users that it names.
+        If a line is invalid, it names all such lines and changes nothing.
+
         Contexts that clients read before the export stay valid, unless the target cluster knows a
         value as superseded or deleted, or has flushed or purged keys since it was written. Such
         keys get new contexts, and the import reports how many. A DPUT with an old context then
@@ -34,6 +41,8 @@ struct Options {
           --format FORMAT   export as 'martlet' (the default) or as 'rdb', which Redis loads
           --rdb-version N   9 (the default: Redis 5 and later, without hash field expiries),
                             12 (Redis 7.4 and later) or 80 (Valkey 9)
+          --listpacks FORM  'new' for an RDB file that Redis 8.8 or Valkey 9.1 will load, or 'old'
+                            (the default). Without it, the streams that depend on it are named
           --database N      export or import only this database (default: all)
           --into N          import the keys of --database into this one instead
           --resume          continue an interrupted run; an import saves its progress
@@ -56,6 +65,7 @@ struct Options {
     private(set) var pattern = "*"
     /// Nil unless the export is to be an RDB file.
     private(set) var rdbVersion: RDBVersion?
+    private(set) var listpacks: ListpackFormat?
     /// The only database to export or import; nil for all.
     private(set) var database: Int?
     /// Where `database` is imported to; nil for the one with its number.
@@ -94,7 +104,7 @@ struct Options {
             case "--node", "--match":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 if word == "--node" { nodes.append(value) } else { pattern = value }
-            case "--format", "--rdb-version", "--database", "--into":
+            case "--format", "--rdb-version", "--listpacks", "--database", "--into":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 formatOptions[word] = value
             case _ where word.hasPrefix("--"):
@@ -109,7 +119,7 @@ struct Options {
             }
         }
         guard words.count == 2, let action = Action(rawValue: words[0]) else {
-            throw .usage("expected 'export', 'import' or 'list', and a file")
+            throw .usage("expected 'export', 'import', 'import-users' or 'list', and a file")
         }
         self.action = action
         path = words[1]
@@ -147,6 +157,12 @@ struct Options {
     private mutating func parseFormat(_ values: [String: String]) throws(Failure) {
         if values["--format"] != nil, action != .export {
             throw .usage("'--format' requires 'export': the format of an input is detected")
+        }
+        if let text = values["--listpacks"] {
+            listpacks = ListpackFormat(rawValue: text)
+            guard listpacks != nil, values["--format"] == "rdb" else {
+                throw .usage("'--listpacks' must be 'old' or 'new', and requires '--format rdb'")
+            }
         }
         switch values["--format"] {
         case nil, "martlet":

@@ -53,11 +53,12 @@ struct AdminClient {
         switch response.status {
         case 200..<300: return response.body
         case 401:
-            throw .failed(
-                password == nil
-                    ? "a password is needed: use --password-file FILE, or set MARTLET_PASSWORD"
-                    : user == nil
-                        ? "the password is wrong" : "the user name or the password is wrong")
+            guard let password else {
+                throw .failed(
+                    "a password is needed: use --password-file FILE, or set MARTLET_PASSWORD")
+            }
+            let hint = Secrets.hiddenCharacter(in: password).map { ": the password \($0)" } ?? ""
+            throw .failed((user == nil ? "" : "the user name or ") + "the password is wrong" + hint)
         case 414:
             throw .usage("the key or prefix is too long for the admin API")
         default:

@@ -4,6 +4,9 @@ internal import MartletEssentials
 struct ListpackWriter {
     private var body: [UInt8] = []
     private(set) var count = 0
+    private let format: ListpackFormat
+
+    init(_ format: ListpackFormat) { self.format = format }
 
     mutating func append(_ number: Int64) {
         let start = body.count
@@ -41,11 +44,10 @@ struct ListpackWriter {
         return bytes + body + [0xFF]
     }
 
-    /// Appends the entry's size in groups of seven bits. Redis derives the number of groups from
-    /// the size, with exactly these limits.
+    /// Appends the entry's size in groups of seven bits.
     private mutating func finishEntry(from start: Int) {
         let size = body.count - start
-        let width = 1 + [128, 16_383, 2_097_151, 268_435_455].count { size >= $0 }
+        let width = format.width(ofSize: size)
         for group in (0..<width).reversed() {
             body.append(UInt8(size >> (7 * group) & 0x7F) | (group == width - 1 ? 0 : 0x80))
         }

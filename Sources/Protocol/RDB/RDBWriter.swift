@@ -4,12 +4,14 @@ public import MartletObjects
 /// Writes an RDB file in pieces.
 public struct RDBWriter: Sendable {
     private let version: RDBVersion
+    private let listpacks: ListpackFormat
     private var pending: [UInt8]
     /// Of the bytes that have been taken.
     private var checksum: UInt64 = 0
 
     /// Hash field expiries are left out unless `version.hasFieldExpiry`.
-    public init(version: RDBVersion) {
+    public init(version: RDBVersion, listpacks: ListpackFormat = .old) {
+        self.listpacks = listpacks
         self.version = version
         pending = version.header + [Opcode.database.rawValue, 0]
     }
@@ -29,7 +31,7 @@ public struct RDBWriter: Sendable {
         let type = value.typeCode(in: version)
         pending.append(type.rawValue)
         pending.appendRDB(string: key)
-        pending.appendRDB(value, as: type)
+        pending.appendRDB(value, as: type, listpacks: listpacks)
     }
 
     /// The bytes that have not been taken yet.

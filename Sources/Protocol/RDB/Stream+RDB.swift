@@ -21,12 +21,12 @@ extension [UInt8] {
     private static let nodeEntriesMax = 100
     private static let nodeSizeMax = 4096
 
-    mutating func appendRDB(_ stream: StreamValue, as type: TypeCode) {
+    mutating func appendRDB(_ stream: StreamValue, as type: TypeCode, _ format: ListpackFormat) {
         let nodes = Self.nodes(of: stream.entries)
         appendRDB(length: UInt64(nodes.count))
         for node in nodes {
             appendRDB(string: node[node.startIndex].id.bytes)
-            appendRDB(string: Self.listpack(of: node))
+            appendRDB(string: Self.listpack(of: node, format))
         }
         appendRDB(length: UInt64(stream.entries.count))
         appendRDB(id: stream.metadata.lastID)
@@ -80,13 +80,15 @@ extension [UInt8] {
         return entries.isEmpty ? [] : nodes + [entries[start...]]
     }
 
-    private static func listpack(of entries: ArraySlice<StreamEntry>) -> [UInt8] {
+    private static func listpack(of entries: ArraySlice<StreamEntry>, _ format: ListpackFormat)
+        -> [UInt8]
+    {
         func part(_ offset: Int, of entry: StreamEntry) -> [[UInt8]] {
             Swift.stride(from: offset, to: entry.fields.count, by: 2).map { entry.fields[$0] }
         }
         let base = entries[entries.startIndex]
         let names = part(0, of: base)
-        var pack = ListpackWriter()
+        var pack = ListpackWriter(format)
         for number in [entries.count, 0, names.count] { pack.append(Int64(number)) }
         for name in names { pack.append(name) }
         pack.append(0)

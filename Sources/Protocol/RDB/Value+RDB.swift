@@ -48,7 +48,7 @@ extension [UInt8] {
     }
 
     /// - Parameter type: the result of `value.typeCode(in:)`.
-    mutating func appendRDB(_ value: Value, as type: TypeCode) {
+    mutating func appendRDB(_ value: Value, as type: TypeCode, listpacks: ListpackFormat = .old) {
         switch value {
         case .string(let bytes): appendRDB(string: bytes)
         case .list(let elements), .set(let elements):
@@ -62,7 +62,7 @@ extension [UInt8] {
                 appendLittleEndian(member.score.bitPattern)
             }
         case .hash(let fields): appendRDB(fields, as: type)
-        case .stream(let stream): appendRDB(stream, as: type)
+        case .stream(let stream): appendRDB(stream, as: type, listpacks)
         }
     }
 

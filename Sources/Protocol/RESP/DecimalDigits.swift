@@ -1,4 +1,4 @@
-/// The exact decimal expansion of a finite double, for the `printf` formats that Redis uses.
+/// The decimal expansion of a finite double, for the formats that Redis uses.
 struct DecimalDigits {
     private static let limbBase: UInt64 = 1_000_000_000
     private static let zero = UInt8(ascii: "0")
@@ -9,6 +9,19 @@ struct DecimalDigits {
     /// The magnitude is `0.digits` times ten to this power.
     private var point = 0
 
+    /// The fewest digits that identify the value.
+    init(shortest value: Double) {
+        isNegative = value.sign == .minus
+        let parts = value.magnitude.description.utf8.split(separator: UInt8(ascii: "e"))
+        let all = parts[0].filter { $0 != UInt8(ascii: ".") }
+        digits = Array(all.drop { $0 == Self.zero })
+        guard !digits.isEmpty else { return }
+        point = parts[0].prefix { $0 != UInt8(ascii: ".") }.count - (all.count - digits.count)
+        if parts.count > 1 { point += Int(Substring(parts[1])) ?? 0 }
+        dropTrailingZeros()
+    }
+
+    /// All digits.
     init(_ value: Double) {
         isNegative = value.sign == .minus
         guard value != 0 else { return }
@@ -38,14 +51,15 @@ struct DecimalDigits {
         dropTrailingZeros()
     }
 
-    /// `%.{count}g`.
-    func general(significant count: Int) -> String {
-        var number = rounded(keeping: count)
-        let exponent = number.point - 1
-        guard exponent < -4 || exponent >= count else { return number.text(placesMin: 0) }
+    /// With an exponent in the cases in which Redis 7.2 writes one.
+    var general: String {
+        let (exponent, places) = (point - 1, digits.count - point)
+        if places <= 0 ? places >= -7 : places < 7 || abs(exponent) < 4 {
+            return text(placesMin: 0)
+        }
+        var number = self
         number.point = 1
-        let suffix = (exponent < 0 ? "e-" : "e+") + (abs(exponent) < 10 ? "0" : "")
-        return number.text(placesMin: 0) + suffix + String(abs(exponent))
+        return number.text(placesMin: 0) + (exponent < 0 ? "e" : "e+") + String(exponent)
     }
 
     /// `%.{places}f`, with trailing zeros only up to `placesMin`.
@@ -99,13 +113,15 @@ struct DecimalDigits {
 }
 
 extension Double {
-    /// As Redis 7.0 replies a double: `%.17g`.
+    /// As Redis replies a double.
     public var replyText: String {
         if isNaN { return "nan" }
         if isInfinite { return self < 0 ? "-inf" : "inf" }
         // Most scores are whole numbers. (`Int64(exactly:)` would need libm.)
-        if self != 0, magnitude < 1e17, Double(Int64(self)) == self { return String(Int64(self)) }
-        return DecimalDigits(self).general(significant: 17)
+        if self != 0, magnitude <= 0x1p62, Double(Int64(self)) == self {
+            return String(Int64(self))
+        }
+        return DecimalDigits(shortest: self).general
     }
 
     /// As `%.{places}f`, with trailing zeros only up to `placesMin`.

@@ -1,5 +1,8 @@
 public import MartletRESP
 
+/// Runs a library's body for a few milliseconds. Returns nil if it must be called again.
+public typealias LibraryLoad = () throws(ScriptError) -> Library?
+
 /// Compiles and starts scripts: Lua in the server, and fixed bodies in the simulator.
 ///
 /// Confined to one loop.
@@ -7,8 +10,10 @@ public protocol ScriptInterpreter: AnyObject {
     /// The name of a script with this body: 40 lowercase hexadecimal digits.
     func sha(of body: [UInt8]) -> String
     func compile(_ body: [UInt8]) throws(ScriptError) -> Script
-    /// Runs a library's body to learn its functions.
-    func load(library code: [UInt8], options: ScriptOptions) throws(ScriptError) -> Library
+    /// Starts to run a library's body, to learn its functions.
+    func load(library code: [UInt8], options: ScriptOptions) throws(ScriptError) -> LibraryLoad
+    /// The code of a library whose functions are known.
+    func chunk(ofLibrary code: [UInt8]) throws(ScriptError) -> ScriptChunk
 
     /// Nothing runs before the first `resume`.
     func start(_ script: Script, keys: [[UInt8]], arguments: [[UInt8]], options: ScriptOptions)

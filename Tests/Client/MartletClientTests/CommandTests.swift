@@ -12,7 +12,7 @@ import Testing
         "setex": "set", "psetex": "set", "setnx": "set", "incr": "incrby", "decr": "decrby",
         "expire": "pexpire", "expireat": "pexpireat", "ttl": "pttl", "expiretime": "pexpiretime",
         "unlink": "del", "hexpire": "hpexpire", "hexpireat": "hpexpireat", "httl": "hpttl",
-        "hexpiretime": "hpexpiretime",
+        "hexpiretime": "hpexpiretime", "delifeq": "delex",
     ]
 
     private static let dataGroups: [CommandGroup] = [
@@ -34,10 +34,10 @@ import Testing
         for spec in CommandTable.all.flatMap({ $0.subcommands.isEmpty ? [$0] : $0.subcommands })
         where Self.dataGroups.contains(spec.group) {
             // The client says the first two by itself.
-            // The last two are about all that a connection does, which is many callers' here.
+            // The others are about all that a connection does, which is many callers' here.
             let isLeftOut =
                 spec.deprecation != nil || spec.name.hasSuffix("|help")
-                || ["dcall", "ringwatch", "consistency", "wait"].contains(spec.name)
+                || ["dcall", "ringwatch", "consistency", "wait", "waitaof"].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
                 || ["dexport", "dimport"].contains(spec.name)
                 // Redis' own debugging aids, and what its MIGRATE sends in cluster mode.
@@ -110,7 +110,8 @@ import Testing
                 spec.categories.contains(.connection) || spec.group == .transactions
                 || spec.id == .monitor || spec.id.changesSubscriptions
                 || spec.flags.contains(.blocking)
-            let isHarmless = ["ping", "echo", "wait", "xread", "xreadgroup"].contains(spec.name)
+            let isHarmless = ["ping", "echo", "wait", "waitaof", "sentinel", "xread", "xreadgroup"]
+                .contains(spec.name)
             let recorder = Recorder([.ok])
             let client = Martlet(carrier: recorder)
             if isOfConnection, !isHarmless {

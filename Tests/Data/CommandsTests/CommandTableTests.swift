@@ -109,8 +109,9 @@ import Testing
 
     @Test(
         arguments: CommandTable.all.filter {
-            // Redis 7.0 lacks the commands from Valkey 9, and flags RESTORE-ASKING as internal.
-            $0.group != .martlet && !$0.since.hasPrefix("9.") && $0.name != "restore-asking"
+            // Redis 7.0 lacks the newer commands, and has internal flags for some.
+            $0.group != .martlet && $0.since < "7.2"
+                && !["restore-asking", "save", "bgsave", "sentinel"].contains($0.name)
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {
         guard RedisOracle.isInstalled else { return }
@@ -118,7 +119,12 @@ import Testing
         let spec = try #require(CommandTable.all.first { $0.name == name })
         // A container's own reply lists its subcommands, and Redis has more of them.
         let names = spec.subcommands.isEmpty ? [name] : spec.subcommands.map(\.name)
-        let newer = ["client|setinfo", "client|no-touch", "cluster|myshardid"]
+        // Added or changed after 7.0.
+        let newer = [
+            "client|setinfo", "client|no-touch", "cluster|myshardid", "zrank", "zrevrank", "wait",
+            "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "command|getkeys",
+            "command|getkeysandflags",
+        ]
         let ownSubcommands = ["unblock", "tracking", "trackinginfo", "caching", "getredir"].map {
             "client|" + $0
         }

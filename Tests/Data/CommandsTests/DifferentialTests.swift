@@ -45,7 +45,9 @@ struct DifferentialTests {
         let start = Self.nowMs
         var generator = CommandGenerator(
             family: family, random: SeededRandom(seed: seed), nowMs: start)
-        let commands = (0..<Self.commandsPerRound).map { _ in generator.next() }
+        let commands = (0..<Self.commandsPerRound).map { _ in generator.next() }.filter {
+            !Self.hasInvalidBitRange($0)
+        }
         _ = try redis.answer([Array("FLUSHALL".utf8)])
         let theirs = try redis.answer(commands.flatMap(encodeCommand), replies: commands.count)
         var store = ModelStore(nowMs: start)
@@ -62,6 +64,12 @@ struct DifferentialTests {
         }
         #expect(ours.count == theirs.bytes.count)
         return nil
+    }
+
+    /// Redis 7.0 does not check the range unless the key exists: see `RecentCommandTests`.
+    private static func hasInvalidBitRange(_ words: [[UInt8]]) -> Bool {
+        var empty = ModelStore(nowMs: 0)
+        return ["bitcount", "bitpos"].contains(Keyword(words[0])) && empty.run(words).isError
     }
 
     private static var nowMs: UInt64 { UInt64(Date().timeIntervalSince1970 * 1000) }

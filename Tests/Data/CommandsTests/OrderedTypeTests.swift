@@ -23,11 +23,13 @@ import Testing
                 family, random: SeededRandom(seed: UInt64(version.rawValue)))
             for _ in 0..<Self.rounds {
                 for words in commands.script(count: 200) {
+                    // Redis 7.0 has no option there, so its error differs.
+                    if ["ZRANK", "ZREVRANK"].contains(words[0]), words.count == 4 { continue }
                     let theirs = try redis.answer(encodeCommand(bytes(words)), replies: 1)
                     let reply = store.run(bytes(words))
                     var ours: [UInt8] = []
                     ReplyEncoder(version: version).encode(reply, into: &ours)
-                    guard ours != theirs.bytes else { continue }
+                    if OlderRedis.isSame(ours: ours, theirs: theirs.bytes) { continue }
                     let texts = [ours, theirs.bytes].map { String(decoding: $0, as: UTF8.self) }
                     Issue.record("\(words): ours and theirs \(texts)")
                     return
@@ -60,7 +62,7 @@ import Testing
         #expect(store.value("l") == .list(bytes(elements.filter { $0 != "x" })))
     }
 
-    @Test func `doubles are formatted as by printf`() {
+    @Test func `a double keeps its value as text`() {
         var random = SeededRandom(seed: 1)
         let edges = [
             0, -0.0, 0.5, 2.5e-5, 1e-4, 1e17, 1e23, 0.9999999, 0x1p-1074, 0x1p-18, 0.0078125,
@@ -69,7 +71,7 @@ import Testing
             [Double(bitPattern: random.next()), Double.random(in: -200...200, using: &random)]
         }
         for value in edges + drawn where value.isFinite {
-            #expect(value.replyText == String(format: "%.17g", value))
+            #expect(Double(value.replyText)?.bitPattern == value.bitPattern)
             #expect(value.fixedText(places: 6, placesMin: 6) == String(format: "%.6f", value))
         }
     }

@@ -24,7 +24,7 @@ struct StreamDifferentialTests {
         XRANGE $k $i $i;XRANGE $k - + COUNT $n;XREVRANGE $k + $i COUNT $n;XDEL $k $i $i;\
         XTRIM $k MAXLEN $n;XTRIM $k MINID $i;XTRIM $k LIMIT $n;XSETID $k $next;\
         XSETID $k $next ENTRIESADDED 500 MAXDELETEDID $i;XREAD COUNT $n STREAMS a b 0 0;\
-        XREAD STREAMS a $i;XREAD STREAMS $k $k $ 0;XREAD COUNT 1 STREAMS a b 0;\
+        XREAD STREAMS a $next;XREAD STREAMS a x;XREAD STREAMS $k $k $ 0;\
         XGROUP CREATE $k $g $i MKSTREAM;XGROUP CREATE $k $g $ ENTRIESREAD $n;XGROUP CREATE $k $g 0;\
         XGROUP SETID $k $g $i;XGROUP DESTROY b $g;XGROUP CREATECONSUMER $k $g $c;\
         XGROUP DELCONSUMER $k $g $c;XREADGROUP GROUP $g $c COUNT $n STREAMS $k >;\
@@ -60,15 +60,34 @@ struct StreamDifferentialTests {
             ReplyEncoder(version: version).encode(store.run(Self.bytes(words)), into: &encoded)
             parser.append(encoded)
             let ours: Reply = if case .reply(let reply) = parser.next() { reply } else { .null }
+            // Redis 7.0 lacks this check.
+            if ours.errorLine?.message.hasSuffix("current max_deleted_entry_id") == true { return }
             let theirs = try redis.answer(Self.bytes(words))
+            if !theirs.isError { try createConsumer(of: words) }
             let hasIdle = words[0] == "XPENDING" && words.count > 3
             let isSame = Self.masked(ours, hasIdle) == Self.masked(theirs, hasIdle)
             try #require(isSame, "\(words): \(ours) is not \(theirs)")
         }
 
+        /// Since Redis 7.2, a consumer is also created if it gets no entry.
+        private func createConsumer(of words: [String]) throws {
+            guard ["XREADGROUP", "XCLAIM", "XAUTOCLAIM"].contains(words[0]) else { return }
+            for key in CommandTable.keys(in: Self.bytes(words)) {
+                _ = try redis.answer(
+                    Self.bytes(["XGROUP", "CREATECONSUMER"]) + [key]
+                        + Self.bytes([words[2], words[3]]))
+            }
+        }
+
         /// Without times, and without the figures of Redis' radix tree.
         private static func masked(_ reply: Reply, _ hasIdle: Bool) -> Reply {
             func masked(_ items: [Reply]) -> [Reply] {
+                var items = items
+                if let newer = items.firstIndex(
+                    where: { $0 == .bulk("inactive") || $0 == .bulk("active-time") })
+                {
+                    items.removeSubrange(newer...newer + 1)
+                }
                 let names: [Reply] = ["idle", "radix-tree-keys", "radix-tree-nodes"].map {
                     .bulk($0)
                 }

@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test(arguments: [
-        ("DEL s", "UNBLOCKED"), ("SET s text", "UNBLOCKED"), ("XGROUP DESTROY s g", "NOGROUP"),
+        ("DEL s", "NOGROUP"), ("SET s text", "WRONGTYPE"), ("XGROUP DESTROY s g", "NOGROUP"),
     ])
     mutating func `a consumer stops waiting when its group goes`(line: String, code: String) throws
     {

@@ -10,8 +10,8 @@ import Testing
     private static let wrongType = Reply.error(CommandFailure.wrongType.text)
     private static let samples: [(command: String, type: String, encoding: String)] = [
         ("HSET k b 1 a 2", "hash", "listpack"), ("SADD k 2 1", "set", "intset"),
-        ("SADD k b a", "set", "hashtable"), ("ZADD k 2 a 1 b", "zset", "listpack"),
-        ("RPUSH k b a b", "list", "quicklist"),
+        ("SADD k b a", "set", "listpack"), ("ZADD k 2 a 1 b", "zset", "listpack"),
+        ("RPUSH k b a b", "list", "listpack"),
     ]
 
     private var store = ModelStore(nowMs: 1000)

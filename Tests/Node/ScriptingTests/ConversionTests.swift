@@ -52,7 +52,7 @@ import Testing
             """, keys: ["k"], arguments: [""])
         #expect(run.next() == .log(.notice, "a 1"))
         #expect(run.next() == .checkPermission([Array("get".utf8)]))
-        let command = ["k", "", "9007199254740991", "0.10000000000000001"].map { Array($0.utf8) }
+        let command = ["k", "", "9007199254740991", "0.1"].map { Array($0.utf8) }
         #expect(run.next(with: .boolean(false)) == .call(command))
         #expect(run.next(with: .ok) == .finished(.array([.null, .ok])))
     }

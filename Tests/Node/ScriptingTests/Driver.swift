@@ -61,3 +61,12 @@ extension ScriptCoroutine {
         return step
     }
 }
+
+extension ScriptEngine {
+    func load(library code: [UInt8]) throws(ScriptError) -> Library {
+        let step = try load(library: code, options: ScriptOptions())
+        while true {
+            if let library = try step() { return library }
+        }
+    }
+}

@@ -15,7 +15,7 @@ import Testing
     }
 
     @Test(arguments: [
-        "os", "io", "debug", "package", "require", "dofile", "loadfile", "print", "getfenv",
+        "io", "debug", "package", "require", "dofile", "loadfile", "print", "getfenv",
         "setfenv", "newproxy", "module",
     ])
     func `dangerous globals are missing`(name: String) throws {

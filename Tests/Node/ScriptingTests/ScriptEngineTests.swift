@@ -100,6 +100,33 @@ import Testing
         #expect(ends == [sum, sum, .finished(.error(refusal))])
     }
 
+    @Test func `a library's body may take tens of milliseconds`() throws {
+        let code =
+            "#!lua name=a\nfor i = 1, 2e6 do end redis.register_function('f', function() end)"
+        #expect(try ScriptEngine().load(library: Array(code.utf8)).functions.count == 1)
+    }
+
+    @Test func `long strings that differ in a few bytes do not collide`() throws {
+        let body = """
+            local function time(head, tail)
+                local start, all = os.clock(), {}
+                for i = 1, 20000 do all[head .. (100000 + i) .. tail] = i end
+                collectgarbage()
+                for i = 1, 20000 do assert(all[head .. (100000 + i) .. tail] == i) end
+                return os.clock() - start
+            end
+            local pad = string.rep('x', 300)
+            return time(pad, pad) < 50 * time('', '')
+            """
+        #expect(try Driver().text(body) == Driver().text("return true"))
+    }
+
+    @Test func `os has only a clock, and numbers are passed in their shortest form`() throws {
+        let body = "return {next(os), next(os, 'clock') or 'none', redis.call('echo', 19.99)}"
+        #expect(
+            try Driver().result(body) == .array([.bulk("clock"), .bulk("none"), .bulk("19.99")]))
+    }
+
     @Test(arguments: [
         ("", "No functions registered"), ("+", "Error compiling function: user_function:2:"),
         ("while true do end", "FUNCTION LOAD timeout"), ("a = 1", "readonly table"),

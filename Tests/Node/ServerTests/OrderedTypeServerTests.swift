@@ -21,7 +21,12 @@ extension ProcessTests {
                     for (index, words) in commands.script(count: 80).enumerated() {
                         let reply = try ours[index % nodeCount].run(words)
                         let expected = try theirs.run(words)
-                        try #require(reply == expected, "RESP\(version): \(words)")
+                        var (found, wanted) = ([UInt8](), [UInt8]())
+                        ReplyEncoder.betweenNodes.encode(reply, into: &found)
+                        ReplyEncoder.betweenNodes.encode(expected, into: &wanted)
+                        try #require(
+                            OlderRedis.isSame(ours: found, theirs: wanted),
+                            "RESP\(version): \(words)")
                     }
                 }
             }

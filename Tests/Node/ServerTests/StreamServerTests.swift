@@ -55,7 +55,7 @@ extension ProcessTests {
             try writer.run("XGROUP", "DESTROY", "s", "g")
             #expect(try first.reply().errorLine?.code == "NOGROUP")
             try writer.run("DEL", "s")
-            #expect(try second.reply().errorLine?.code == "UNBLOCKED")
+            #expect(try second.reply().errorLine?.code == "NOGROUP")
             try writer.run("XADD", "s", "1", "f", "v")
             #expect(try reader.reply() == reply("s", "1-0"))
         }

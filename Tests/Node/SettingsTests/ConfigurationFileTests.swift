@@ -21,6 +21,22 @@ import Testing
         }
     }
 
+    @Test func `one start names every problem`() {
+        let lines = complaint("daemonize yes\nn 3\nio-threads 4\nw many\nr few\n")?.split(
+            separator: "\n")
+        #expect(lines?.map { $0.prefix(8) } == ["x.conf:1", "x.conf:3", "x.conf:4", "x.conf:5"])
+        #expect(lines?[1].hasSuffix("use 'shards'") == true)
+    }
+
+    @Test(arguments: [
+        ("", false), ("tls-auth-clients no", true), ("tls-client-ca-file c", true),
+        ("tls-auth-clients no\nprotected-mode no\npeer-listen 192.0.2.1:1", false),
+    ])
+    func `without a CA file, certificates identify nobody`(lines: String, isValid: Bool) throws {
+        let configuration = try parse("tls yes\ntls-cert-file a\ntls-key-file b\n" + lines)
+        #expect(((try? configuration.checkTLS()) != nil) == isValid)
+    }
+
     @Test func `one setting a line, with comments, quotes and any spacing`() throws {
         let configuration = try parse(
             """

@@ -31,6 +31,20 @@ import Testing
         return found
     }
 
+    @Test func `range deletions do not pile up in it`() throws {
+        let scratch = try Scratch()
+        let storage = try scratch.open()
+        defer { storage.close() }
+        var batch = WriteBatch()
+        for _ in 0..<RocksDBStorage.rangeDeletionsMax {
+            batch.deleteRange(from: [1], to: [2], in: .objects)
+        }
+        try storage.writeOrThrow(batch)
+        #expect(
+            storage.handles.property(.immutableMemtables, .objects) > 0
+                || storage.handles.property(.level0Files, .objects) > 0)
+    }
+
     @Test(arguments: [Family.objects, .meta])
     func `reads and seeks agree with a dictionary, also after a flush`(family: Family) throws {
         let scratch = try Scratch()

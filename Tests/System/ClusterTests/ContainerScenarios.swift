@@ -42,7 +42,7 @@ extension ClusterScenarios.ContainerScenarios {
         #expect(try client.call("SET", "key", "1") == .ok)
         let info = try #require(try client.call("INFO").text)
         #expect(info.contains("maxclients:77\r\n"))
-        #expect(info.contains("redis_version:7.2.4\r\n"))
+        #expect(info.contains("redis_version:7.4.0\r\n"))
         #expect(node.log.contains("shards=1 cpus=1 "))
         #expect(node.log.contains("did you mean MARTLET_MEMORY?"))
         let version = try Run(Server.program, ["--version"]).output

@@ -42,6 +42,25 @@ extension ClusterScenarios.TLSScenarios {
         return try Run("curl", quiet + ["--write-out", "%{http_code}"] + flags + [url]).output
     }
 
+    @Test func `nodes have an encrypted key and no CA file, and clients a CA of their own`() throws
+    {
+        let (files, others) = (try Certificates(), try Certificates())
+        let key = files.path("encrypted.key")
+        let encrypt = [
+            "pkey", "-aes256", "-passout", "pass:word", "-in", files.path("node.key"), "-out", key,
+        ]
+        try #require(try Run("openssl", encrypt).isSuccess)
+        let nodes = try start(
+            2,
+            [
+                "tls": "yes", "tls-cert-file": files.path("node.crt"), "tls-key-file": key,
+                "tls-key-file-pass": "word", "tls-client-ca-file": others.path("ca.crt"),
+            ])
+        let client = try others.client(nodes) { $0.caFile = files.path("ca.crt") }
+        #expect(call(client, "PING").contains("PONG"))
+        #expect(try !files.martletctl(nodes[1], "status").isSuccess)
+    }
+
     @Test(.enabled(if: hasClients, "redis-cli or python3-redis is not installed"))
     func `clients and tools work with a cluster that requires TLS`() throws {
         let files = try Certificates()

@@ -88,7 +88,7 @@ SHAPES = {
     "blmove": "kkLLW", "blmpop": "W2kkL", "bzmpop": "W1kZ",
     "xadd": "kIkv", "xrange": "kII", "xrevrange": "kII", "xdel": "kI", "xsetid": "kI",
     "xread": "TkI", "xreadgroup": "GAkTkI", "xgroup|create": "kAI", "xgroup|setid": "kAI",
-    "xack": "kAI", "xpending": "kAIIi", "xclaim": "kAk0I", "xautoclaim": "kAk0I",
+    "xack": "kAI", "msetex": "2kvkv", "xpending": "kAIIi", "xclaim": "kAk0I", "xautoclaim": "kAk0I",
 }
 
 # Others have to wait for as long as these say.

@@ -59,24 +59,49 @@ extension Martlet {
     /// Sets many values. Each is set by itself: others may see some before the rest.
     public func mset(_ values: [Key: any StoredValue]) async throws {
         guard !values.isEmpty else { return }
-        _ = try await write("MSET", pairs: values).status()
+        _ = try await write(["MSET"], pairs: values).status()
     }
 
     /// Sets many values if none of the keys has one. Returns whether it did.
     @discardableResult
     public func msetnx(_ values: [Key: any StoredValue]) async throws -> Bool {
         guard !values.isEmpty else { return true }
-        return try await write("MSETNX", pairs: values).flag()
+        return try await write(["MSETNX"], pairs: values).flag()
+    }
+
+    /// Sets many values with one expiry. Returns false, and sets none, unless `condition` holds for
+    /// every key.
+    @discardableResult
+    public func msetex(
+        _ values: [Key: any StoredValue], if condition: SetCondition? = nil, expiry: Expiry
+    ) async throws -> Bool {
+        guard !values.isEmpty else { return true }
+        var options = expiry.wordsOfSet
+        if let condition { options.append(condition.rawValue) }
+        return try await write(["MSETEX", values.count], pairs: values, options: options).flag()
+    }
+
+    /// Deletes the key if it has this value, as when a lock is released. Returns whether it did.
+    @discardableResult
+    public func delex(_ key: Key, ifEqual value: some StoredValue) async throws -> Bool {
+        try await write(["DELEX", key, "IFEQ", value], on: key).flag()
+    }
+
+    /// The XXH3 hash of the value, in hexadecimal; nil when there is none.
+    public func digest(_ key: Key) async throws -> String? {
+        try await read(["DIGEST", key], on: key).value(String.self)
     }
 
     /// Sorts by key: an idempotency token is bound to the command's bytes, and the order of a
     /// dictionary differs between processes.
-    private func write(_ name: String, pairs: [Key: any StoredValue]) async throws
+    private func write(
+        _ head: [any StoredValue], pairs: [Key: any StoredValue], options: [any StoredValue] = []
+    ) async throws
         -> MartletRESP.Reply
     {
         let sorted = pairs.sorted { $0.key.bytes.lexicographicallyPrecedes($1.key.bytes) }
         let words = sorted.flatMap { key, value in [key, value] as [any StoredValue] }
-        return try await write([name] + words, on: sorted.first?.key)
+        return try await write(head + words + options, on: sorted.first?.key)
     }
 
     // MARK: Parts of values

@@ -11,7 +11,7 @@ enum CommandShape {
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
-        "script", "dkeys",
+        "script", "dkeys", "waitaof", "save", "bgsave", "sentinel",
     ]
 
     private static let scripts: Set<Keyword> = [
@@ -25,7 +25,7 @@ enum CommandShape {
         switch keyword {
         // The key follows an operation, a subcommand or the number of keys.
         case "bitop", "object", "pfdebug", "lmpop", "sintercard", "zdiff", "zinter", "zintercard",
-            "zmpop", "zunion", "xgroup", "xinfo":
+            "zmpop", "zunion", "xgroup", "xinfo", "msetex":
             return words.count > 2 ? words[2] : nil
         case "blmpop", "bzmpop": return words.count > 3 ? words[3] : nil
         case "xread", "xreadgroup": return streamRead(words).key
@@ -43,7 +43,7 @@ enum CommandShape {
             let option = Keyword(words[index])
             if option == "streams" { return (words[index + 1], blocks) }
             blocks = blocks || option == "block"
-            index += option == "group" ? 3 : option == "block" || option == "count" ? 2 : 1
+            index += option == "group" ? 3 : ["block", "count", "claim"].contains(option) ? 2 : 1
         }
         return (nil, blocks)
     }
@@ -53,6 +53,7 @@ enum CommandShape {
         "rpoplpush", "sdiff", "sdiffstore", "sinter", "sintercard", "sinterstore", "smove", "sort",
         "sort_ro", "sunion", "sunionstore", "zdiff", "zdiffstore", "zinter", "zintercard",
         "zinterstore", "zmpop", "zrangestore", "zunion", "zunionstore", "xread", "xreadgroup",
+        "msetex",
     ]
 
     /// Whether the command may read or write other keys than its first.

@@ -1,4 +1,4 @@
-/// The range of `BITCOUNT` and `BITPOS`, validated only if the key exists.
+/// The range of `BITCOUNT` and `BITPOS`, which is validated before the key is looked at.
 struct BitRange: Sendable, Equatable {
     enum Unit: Sendable, Equatable { case bytes, bits }
 

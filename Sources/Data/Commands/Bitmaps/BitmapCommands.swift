@@ -143,6 +143,8 @@ enum BitmapCommands {
     private static func bitCount(_ arguments: ArgumentList) -> KeyOperation {
         let range = parseRange(arguments, from: 2)
         return KeyOperation(.read) { input throws(CommandFailure) in
+            _ = try countOnes([], range)
+            guard range.unit != nil else { throw .syntax }
             guard let current = try input.string() else { return Outcome(.integer(0)) }
             return Outcome(.integer(try countOnes(current.bytes, range)))
         }
@@ -156,6 +158,7 @@ enum BitmapCommands {
         }
         let range = parseRange(arguments, from: 3)
         return KeyOperation(.read) { input throws(CommandFailure) in
+            _ = try range.bits(in: 0, checksUnitFirst: true)
             guard let current = try input.string() else { return Outcome(.integer(isOn ? -1 : 0)) }
             return Outcome(.integer(try firstPosition(of: isOn, current.bytes, range)))
         }

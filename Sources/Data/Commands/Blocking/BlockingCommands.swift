@@ -9,12 +9,12 @@ enum BlockingCommands {
     static let onLists: [CommandSpec] = [
         CommandSpec(
             "blpop", arity: -3, type: ListCommands.type, since: "2.0.0",
-            flags: [.write, .noscript, .blocking], keys: sources, complexity: "O(1) per key",
+            flags: [.write, .blocking], keys: sources, complexity: "O(1) per key",
             summary: "Take the head of the first list that has one, or wait for one",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .left) }),
         CommandSpec(
             "brpop", arity: -3, type: ListCommands.type, since: "2.0.0",
-            flags: [.write, .noscript, .blocking], keys: sources, complexity: "O(1) per key",
+            flags: [.write, .blocking], keys: sources, complexity: "O(1) per key",
             summary: "Take the tail of the first list that has one, or wait for one",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .right) }),
         CommandSpec(
@@ -27,7 +27,7 @@ enum BlockingCommands {
             }),
         CommandSpec(
             "blmove", arity: 6, type: ListCommands.type, since: "6.2.0",
-            flags: [.write, .denyoom, .noscript, .blocking], keys: move, complexity: "O(1)",
+            flags: [.write, .denyoom, .blocking], keys: move, complexity: "O(1)",
             summary: "Move an element from one list to another, or wait for one",
             run: .plan { arguments throws(CommandFailure) in
                 try move(
@@ -36,7 +36,7 @@ enum BlockingCommands {
             }),
         CommandSpec(
             "brpoplpush", arity: 4, type: ListCommands.type, since: "2.2.0",
-            flags: [.write, .denyoom, .noscript, .blocking], keys: move, complexity: "O(1)",
+            flags: [.write, .denyoom, .blocking], keys: move, complexity: "O(1)",
             summary: "Move the tail of one list to the head of another, or wait for one",
             deprecation: Deprecation(since: "6.2.0", replacement: "`BLMOVE ... RIGHT LEFT`"),
             run: .plan { arguments throws(CommandFailure) in
@@ -47,13 +47,13 @@ enum BlockingCommands {
     static let onSortedSets: [CommandSpec] = [
         CommandSpec(
             "bzpopmin", arity: -3, type: SortedSetCommands.type, since: "5.0.0",
-            flags: [.write, .noscript, .blocking, .fast], keys: sources,
+            flags: [.write, .blocking, .fast], keys: sources,
             complexity: "O(1) per key",
             summary: "Take the lowest member of the first sorted set that has one, or wait for one",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .min) }),
         CommandSpec(
             "bzpopmax", arity: -3, type: SortedSetCommands.type, since: "5.0.0",
-            flags: [.write, .noscript, .blocking, .fast], keys: sources,
+            flags: [.write, .blocking, .fast], keys: sources,
             complexity: "O(1) per key",
             summary:
                 "Take the highest member of the first sorted set that has one, or wait for one",

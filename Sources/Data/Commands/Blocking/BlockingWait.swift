@@ -21,6 +21,8 @@ public struct BlockingWait: Sendable {
     public let wants: [Want]
     /// Nil for no limit.
     public let timeoutMs: UInt64?
+    /// The interval of further attempts, for a command that time alone can let proceed.
+    public internal(set) var pollMs: UInt64?
 
     /// Whether the first attempt precedes the registration, and the plan is kept as that attempt
     /// leaves it. A home can tell from a stream reader's `Want` whether it has missed an entry.

@@ -91,11 +91,18 @@ public struct KeyEvent: Sendable, Equatable {
         case "zrem", "zpopmin", "zpopmax", "zremrangebyrank", "zremrangebyscore", "zremrangebylex":
             [KeyEvent(name, .sortedSet)]
         case "xadd", "xtrim", "xdel", "xsetid": [KeyEvent(name, .stream)]
-        case "xreadgroup", "xack", "xclaim", "xautoclaim": []
+        case "martlet.deliver", "xack", "xclaim", "xautoclaim", "xdelex", "xackdel":
+            ofGroup(mutation)
         case _ where name.hasPrefix("xgroup|"):
             [KeyEvent("xgroup-" + name.dropFirst("xgroup|".count), .stream)]
         default: nil
         }
+    }
+
+    private static func ofGroup(_ mutation: Mutation?) -> [KeyEvent] {
+        guard case .edit(.stream(let edits)) = mutation else { return [] }
+        if edits.createsConsumer { return [KeyEvent("xgroup-createconsumer", .stream)] }
+        return edits.removesEntry ? [KeyEvent("xdel", .stream)] : []
     }
 
     private static func keywords(of operation: Operation, _ range: Range<Int>) -> [Keyword] {

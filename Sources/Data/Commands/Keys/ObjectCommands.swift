@@ -72,7 +72,7 @@ enum ObjectCommands {
         inspection { input in Outcome(input.contents.map { .bulk(encoding(of: $0)) } ?? .null) }
     }
 
-    /// By the default thresholds of Redis 7.0.
+    /// By the default thresholds of Redis.
     private static func encoding(of contents: KeyView.Contents) -> String {
         let (listpackCountMax, listpackElementSizeMax) = (128, 64)
         switch contents {
@@ -87,7 +87,12 @@ enum ObjectCommands {
                     max($0.name.count, $0.value.count) <= listpackElementSizeMax
                 }
             return isCompact ? "listpack" : "hashtable"
-        case .set(let set): return set.isSmallIntegerSet ? "intset" : "hashtable"
+        case .set(let set):
+            if set.isSmallIntegerSet { return "intset" }
+            let isCompact =
+                set.count <= listpackCountMax
+                && (0..<set.count).allSatisfy { set.member(at: $0).count <= listpackElementSizeMax }
+            return isCompact ? "listpack" : "hashtable"
         case .sortedSet(let set):
             let isCompact =
                 set.count <= listpackCountMax
@@ -95,7 +100,10 @@ enum ObjectCommands {
                     $0.member.count <= listpackElementSizeMax
                 }
             return isCompact ? "listpack" : "skiplist"
-        case .list: return "quicklist"
+        case .list(let list):
+            // One node of 8 KiB, in which an element takes at least two bytes more.
+            let room = 8 << 10 - 2 * list.count
+            return room > 0 && contents.size < room ? "listpack" : "quicklist"
         case .stream: return "stream"
         }
     }

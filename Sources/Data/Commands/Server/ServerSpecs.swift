@@ -48,14 +48,14 @@ enum ServerSpecs {
                         """,
                     run: .reply(CommandTable.infoReply)),
                 CommandSpec(
-                    "command|getkeys", arity: -4, group: .server, since: "2.8.13",
+                    "command|getkeys", arity: -3, group: .server, since: "2.8.13",
                     flags: [.loading, .stale],
                     categories: [.slow, .connection],
                     complexity: "O(N) where N is the number of arguments to the command",
                     summary: "Extract keys given a full Redis command",
                     run: .reply { CommandTable.keysReply($0, withAccess: false) }),
                 CommandSpec(
-                    "command|getkeysandflags", arity: -4, group: .server,
+                    "command|getkeysandflags", arity: -3, group: .server,
                     since: "7.0.0",
                     flags: [.loading, .stale],
                     categories: [.slow, .connection],

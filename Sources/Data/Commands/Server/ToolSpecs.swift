@@ -84,8 +84,7 @@ enum ToolSpecs {
             complexity: "O(1)",
             summary: "Return the role of the instance in the context of replication"),
         CommandSpec(
-            "wait", arity: 3, group: .generic, since: "3.0.0",
-            flags: [.noscript],
+            "wait", arity: 3, group: .generic, since: "3.0.0", flags: [],
             categories: [.slow, .connection],
             tips: ["request_policy:all_shards", "response_policy:agg_min"],
             complexity: "O(1)",
@@ -94,6 +93,25 @@ enum ToolSpecs {
                 the context of the current connection
                 """,
             run: .sessionAlone),
+        CommandSpec(
+            "waitaof", arity: 4, group: .generic, since: "7.2.0", flags: [],
+            categories: [.slow, .connection],
+            tips: ["request_policy:all_shards", "response_policy:agg_min"],
+            complexity: "O(1)", summary: "Make the connection's writes durable on their replicas",
+            run: .sessionAlone),
+        CommandSpec(
+            "save", arity: 1, group: .server, since: "1.0.0", flags: [.admin, .noscript, .noMulti],
+            categories: [.admin, .slow, .dangerous],
+            complexity: "O(1)", summary: "Make this node's writes durable", run: .sessionAlone),
+        CommandSpec(
+            "bgsave", arity: -1, group: .server, since: "1.0.0", flags: [.admin, .noscript],
+            categories: [.admin, .slow, .dangerous],
+            complexity: "O(1)", summary: "Make this node's writes durable", run: .sessionAlone),
+        CommandSpec(
+            "sentinel", arity: -2, group: .server, since: "2.8.4",
+            flags: [.noscript, .loading, .stale],
+            categories: [.slow, .connection], tips: ["nondeterministic_output"],
+            complexity: "O(1) per node", summary: "Tell a Sentinel client which node to use"),
         CommandSpec(
             "lastsave", arity: 1, group: .server, since: "1.0.0",
             flags: [.loading, .stale, .fast],
@@ -145,5 +163,9 @@ extension CommandID {
     public static let moduleList = CommandID(named: "module|list")
     public static let role = CommandID(named: "role")
     public static let wait = CommandID(named: "wait")
+    public static let waitAOF = CommandID(named: "waitaof")
+    public static let save = CommandID(named: "save")
+    public static let backgroundSave = CommandID(named: "bgsave")
+    public static let sentinel = CommandID(named: "sentinel")
     public static let lastSave = CommandID(named: "lastsave")
 }

@@ -33,17 +33,20 @@ enum SortedSetCommands {
             summary: "Get the scores of several members",
             run: .key(scores)),
         CommandSpec(
-            "zrank", arity: 3, type: type, since: "2.0.0", flags: [.readonly, .fast],
+            "zrank", arity: -3, type: type, since: "2.0.0", flags: [.readonly, .fast],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: "O(log N)",
             summary: "Get the rank of a member, counted from the lowest score",
-            run: .key { rank($0, isReversed: false) }),
+            run: .key { arguments throws(CommandFailure) in try rank(arguments, isReversed: false) }
+        ),
         CommandSpec(
-            "zrevrank", arity: 3, type: type, since: "2.0.0", flags: [.readonly, .fast],
+            "zrevrank", arity: -3, type: type, since: "2.0.0", flags: [.readonly, .fast],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: "O(log N)",
             summary: "Get the rank of a member, counted from the highest score",
-            run: .key { rank($0, isReversed: true) }),
+            run: .key { arguments throws(CommandFailure) in
+                try rank(arguments, isReversed: true)
+            }),
         CommandSpec(
             "zpopmin", arity: -2, type: type, since: "5.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
@@ -119,13 +122,23 @@ enum SortedSetCommands {
         }
     }
 
-    private static func rank(_ arguments: ArgumentList, isReversed: Bool) -> KeyOperation {
-        let member = arguments.argument(2)
-        return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
+    private static func rank(_ arguments: ArgumentList, isReversed: Bool) throws(CommandFailure)
+        -> KeyOperation
+    {
+        let (member, withScore) = (arguments.argument(2), arguments.argumentCount > 3)
+        guard arguments.argumentCount <= 4 else {
+            throw CommandTable.spec(CommandID(named: isReversed ? "zrevrank" : "zrank"))
+                .arityFailure
+        }
+        guard !withScore || arguments.keyword(3) == "withscore" else { throw .syntax }
+        return KeyOperation(.read, workload: .constant, traits: withScore ? .isRecent : []) {
+            input throws(CommandFailure) in
             guard let set = try input.sortedSet(), let rank = set.rank(of: member) else {
-                return Outcome(.null)
+                return Outcome(withScore ? .nullArray : .null)
             }
-            return Outcome(.integer(Int64(isReversed ? set.count - 1 - rank : rank)))
+            let place = Reply.number(isReversed ? set.count - 1 - rank : rank)
+            return Outcome(
+                withScore ? .array([place, .double(set.member(at: rank).score)]) : place)
         }
     }
 

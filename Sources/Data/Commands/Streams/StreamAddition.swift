@@ -39,25 +39,21 @@ struct StreamAddition: Sendable {
             throw CommandFailure("ERR The ID specified in XADD must be greater than 0-0")
         }
         let size = addition.fields.reduce(0) { $0 + $1.count }
-        return KeyOperation(.readModifyWrite, payloadSize: size, evaluate: addition.evaluate)
+        return KeyOperation(
+            .readModifyWrite, payloadSize: size, traits: trim.traits, evaluate: addition.evaluate)
     }
 
     private func evaluate(_ input: EvaluationInput) throws(CommandFailure) -> Outcome {
         guard let stream = try input.stream() ?? (trim.createsStream ? .empty : nil) else {
             return Outcome(.null)
         }
-        var (metadata, edits) = (stream.metadata, StreamEdits())
+        var metadata = stream.metadata
         let id = try id(after: metadata.lastID, nowMs: input.nowMs)
         metadata.lastID = id
         if metadata.entriesAdded < .max { metadata.entriesAdded += 1 }
+        var (edits, removed) = try trim.edits(of: stream, adding: id, &metadata)
         edits.set(metadata)
-        let removed = trim.removedCount(in: stream, adding: id)
-        if removed > stream.count {
-            edits.removeEntries(through: id)
-        } else {
-            if removed > 0 { edits.removeEntries(through: stream.id(at: removed - 1)) }
-            edits.add(StreamEntry(id: id, fields: fields))
-        }
+        if removed <= stream.count { edits.add(StreamEntry(id: id, fields: fields)) }
         return Outcome(id.reply, edits.mutation)
     }
 

@@ -96,9 +96,9 @@ enum StreamClaimCommands {
             return new
         }
 
-        mutating func finish(nowMs: UInt64) -> Mutation? {
-            if !replies.isEmpty {
-                edits.set(StreamConsumer(name: consumer, seenMs: nowMs), inGroup: group.state.name)
+        mutating func finish(_ input: EvaluationInput) -> Mutation? {
+            if !replies.isEmpty || input.storesActiveTime {
+                input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
             }
             return edits.mutation
         }
@@ -138,7 +138,7 @@ enum StreamClaimCommands {
                     taken[id] = try claims.take(new)
                 }
             }
-            return Outcome(.array(claims.replies), claims.finish(nowMs: input.nowMs))
+            return Outcome(.array(claims.replies), claims.finish(input))
         }
     }
 
@@ -187,7 +187,7 @@ enum StreamClaimCommands {
             }
             let cursor = rest.first?.id ?? .zero
             let reply = Reply.array([cursor.reply, .array(claims.replies), .array(deleted)])
-            return Outcome(reply, claims.finish(nowMs: input.nowMs))
+            return Outcome(reply, claims.finish(input))
         }
     }
 }

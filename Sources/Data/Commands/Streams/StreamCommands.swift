@@ -7,7 +7,7 @@ enum StreamCommands {
 
     static let all =
         own + StreamReadCommands.all + StreamGroupCommands.all + PendingEntryCommands.all
-        + StreamClaimCommands.all + StreamInfoCommands.all
+        + StreamClaimCommands.all + StreamDeletionCommands.all + StreamInfoCommands.all
 
     private static let own: [CommandSpec] = [
         CommandSpec(
@@ -83,25 +83,21 @@ enum StreamCommands {
     private static func delete(_ arguments: ArgumentList) -> KeyOperation {
         KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             guard let stream = try input.stream() else { return Outcome(.integer(0)) }
-            let ids = try arguments.distinctStreamIDs(from: 2).filter(stream.contains)
-            guard let greatest = ids.last else { return Outcome(.integer(0)) }
-            var (metadata, edits) = (stream.metadata, StreamEdits())
-            metadata.maxDeletedID = max(metadata.maxDeletedID, greatest)
-            edits.set(metadata)
-            for id in ids { edits.removeEntry(id) }
-            return Outcome(.number(ids.count), edits.mutation)
+            let ids = try arguments.distinctStreamIDs(from: 2)
+            var removal = try StreamRemoval(from: stream, .keepReferences, count: ids.count)
+            for id in ids { removal.remove(id) }
+            return Outcome(.number(removal.count), removal.deletion)
         }
     }
 
     private static func trim(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let trim = try StreamTrim(arguments, isAdd: false)
-        return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
+        return KeyOperation(.readModifyWrite, traits: trim.traits) { input throws(CommandFailure) in
             let stream = try input.stream() ?? .empty
-            let count = trim.removedCount(in: stream)
-            guard count > 0 else { return Outcome(.integer(0)) }
-            // The metadata is not rewritten, so that a trim does not undo a concurrent `DEL`.
-            var edits = StreamEdits()
-            edits.removeEntries(through: stream.id(at: count - 1))
+            var metadata = stream.metadata
+            var (edits, count) = try trim.edits(of: stream, &metadata)
+            // Otherwise it is not rewritten, so that a trim does not undo a concurrent `DEL`.
+            if metadata != stream.metadata { edits.set(metadata) }
             return Outcome(.number(count), edits.mutation)
         }
     }
@@ -126,6 +122,10 @@ enum StreamCommands {
         }
         return KeyOperation(.readModifyWrite) { [added, deletedID] input throws(CommandFailure) in
             guard let stream = try input.stream() else { throw .noSuchStream }
+            guard id >= stream.metadata.maxDeletedID else {
+                throw CommandFailure(
+                    "ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
+            }
             if id < stream.lastEntryID ?? .zero { throw tooSmall("ID", "target stream top item") }
             if added ?? .max < stream.count {
                 throw tooSmall("entries_added", "target stream length")

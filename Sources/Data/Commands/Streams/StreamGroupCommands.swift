@@ -136,7 +136,7 @@ enum StreamGroupCommands {
             let group = try stream(input).group(ofSubcommand: arguments)
             guard !group.hasConsumer(name) else { return Outcome(.integer(0)) }
             var edits = StreamEdits()
-            edits.set(StreamConsumer(name: name, seenMs: input.nowMs), inGroup: group.state.name)
+            input.note(consumer: name, of: group, isActive: false, in: &edits)
             return Outcome(.integer(1), edits.mutation)
         }
     }

@@ -120,6 +120,7 @@ enum StreamInfoCommands {
         let consumers = group.consumers().map { consumer in
             let own: Fields = [
                 ("name", .bulk(consumer.name)), ("seen-time", .number(consumer.seenMs)),
+                ("active-time", consumer.activeMs.map { .number($0) } ?? .integer(-1)),
             ]
             return Reply.fields(own + pending(of: consumer.name))
         }
@@ -162,6 +163,7 @@ enum StreamInfoCommands {
                     ("name", .bulk(consumer.name)),
                     ("pending", .number(group.pendingCount(of: consumer.name))),
                     ("idle", .integer(input.idleMs(since: consumer.seenMs))),
+                    ("inactive", .integer(consumer.activeMs.map(input.idleMs(since:)) ?? -1)),
                 ])
             })
     }

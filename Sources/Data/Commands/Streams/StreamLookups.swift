@@ -5,6 +5,13 @@ internal import MartletRESP
 
 extension StreamEntry {
     var reply: Reply { .array([id.reply, .array(fields.map { .bulk($0) })]) }
+
+    /// For `XREADGROUP … CLAIM`.
+    func reply(idleMs: Int64, deliveryCount: UInt64) -> Reply {
+        .array([
+            id.reply, .array(fields.map { .bulk($0) }), .integer(idleMs), .number(deliveryCount),
+        ])
+    }
 }
 
 extension Reply {
@@ -18,6 +25,24 @@ extension Reply {
 extension EvaluationInput {
     /// The time since `ms`, which may be ahead of this node's clock.
     func idleMs(since ms: UInt64) -> Int64 { Int64(clamping: nowMs - min(ms, nowMs)) }
+
+    /// A consumer that polls in vain is noted as seen only this often, since that is a write.
+    private static let seenResolutionMs: Int64 = 100
+
+    /// Creates the consumer, or notes that it was seen.
+    ///
+    /// - Parameter isActive: whether it has got a new or claimed entry.
+    func note(
+        consumer name: [UInt8], of group: StreamGroupView, isActive: Bool,
+        in edits: inout StreamEdits
+    ) {
+        let old = group.consumer(named: name)
+        if let old, !isActive, idleMs(since: old.seenMs) < Self.seenResolutionMs { return }
+        var consumer = StreamConsumer(name: name, seenMs: nowMs)
+        if storesActiveTime, !isActive { consumer.activeMs = old?.activeMs }
+        edits.set(consumer, inGroup: group.state.name)
+        edits.createsConsumer = old == nil
+    }
 
     /// The stream and group that the first two arguments of a command name.
     func streamAndGroup(_ arguments: ArgumentList) throws(CommandFailure)

@@ -25,6 +25,7 @@ struct StreamRead: BlockingCommand {
         if options.timeoutMs != nil { try BlockingWait.check(keyCount: tried.count) }
     }
 
+    var claims: Bool { options.claimMs != nil }
     var handlesErrors: Bool { true }
     var runsAlone: Bool { options.sources.count > 1 }
 
@@ -34,10 +35,12 @@ struct StreamRead: BlockingCommand {
         // A consumer's pending entries are returned at once.
         guard group == nil || options.sources.allSatisfy({ $0.after == nil }) else { return nil }
         let sources = distinct.map { options.sources[$0] }
-        return BlockingWait(
+        var wait = BlockingWait(
             keys: sources.map(\.key),
             wants: sources.map { group.map(BlockingWait.Want.group) ?? .entry(after: $0.after) },
             timeoutMs: timeoutMs)
+        wait.pollMs = options.claimMs.map { UInt64(min(max($0 / 10, 50), 1000)) }
+        return wait
     }
 
     /// The index of each key's first occurrence.
@@ -90,13 +93,19 @@ struct StreamRead: BlockingCommand {
         let batch = tried[gathered.count...].prefix {
             seen.insert(options.sources[$0].key).inserted
         }
+        let claim = options.claimMs.map { [[UInt8](decimal: $0)] } ?? []
         let requests = batch.map { options.sources[$0] }.map { source in
+            if source.wantsLast, source.after == nil {
+                return KeyRequest(
+                    key: source.key, operation: Operation("XREVRANGE", "+", "-", "COUNT", "1"))
+            }
             let id = Array((source.after?.description ?? (options.member == nil ? "$" : ">")).utf8)
             let mode = Array((options.awaitsAck ? "ACK" : "NOACK").utf8)
             let operation =
                 options.member.map {
                     Operation(
-                        "martlet.deliver", arguments: [$0.group, $0.consumer, id, count, mode])
+                        "martlet.deliver",
+                        arguments: [$0.group, $0.consumer, id, count, mode] + claim)
                 } ?? Operation("martlet.xread", arguments: [id, count])
             return KeyRequest(key: source.key, operation: operation)
         }
@@ -106,6 +115,11 @@ struct StreamRead: BlockingCommand {
     private mutating func finish(_ replies: [Reply]) -> Reply {
         var found: [Reply] = []
         for (index, reply) in zip(tried, replies) {
+            // In an empty stream, any entry is a new one.
+            if options.sources[index].wantsLast, reply == .array([]) {
+                options.sources[index].after = .zero
+                continue
+            }
             if case .array = reply { found += [.bulk(options.sources[index].key), reply] }
             if case .bulk(let id) = reply {
                 options.sources[index].after = StreamID(argument: id[...])
@@ -125,16 +139,10 @@ struct StreamRead: BlockingCommand {
     }
 
     private func failure(_ reply: Reply, on key: [UInt8]) -> Reply? {
-        let deleted = Reply.error("UNBLOCKED the stream key no longer exists")
-        if isRetry, reply == .error(CommandFailure.wrongType.text) {
-            return options.member == nil ? nil : deleted
+        if isRetry, options.member == nil, reply == .error(CommandFailure.wrongType.text) {
+            return nil
         }
-        guard case .integer(let code) = reply else { return reply.isError ? reply : nil }
-        guard !isRetry else {
-            return code == StreamReadCommands.Missing.key.rawValue
-                ? deleted
-                : .error("NOGROUP the consumer group this client was blocked on no longer exists")
-        }
+        guard case .integer = reply else { return reply.isError ? reply : nil }
         let names = [key, options.member?.group ?? []].map { String(decoding: $0, as: UTF8.self) }
         let failure = CommandFailure(
             "NOGROUP No such key '\(names[0])' or consumer group '\(names[1])' in XREADGROUP with "

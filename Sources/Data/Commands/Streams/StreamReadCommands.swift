@@ -36,7 +36,7 @@ enum StreamReadCommands {
             keys: [KeySpec(at: 1, .readOnly)], summary: "Check that a consumer group exists",
             isInternal: true, run: .key(checkGroup)),
         CommandSpec(
-            "martlet.deliver", arity: 7, type: type, since: "0.2.0", flags: .write,
+            "martlet.deliver", arity: -7, type: type, since: "0.2.0", flags: .write,
             keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
             summary: "Deliver new or pending entries to a consumer", isInternal: true,
             run: .key(deliver)),
@@ -63,12 +63,16 @@ enum StreamReadCommands {
         }
     }
 
-    /// `martlet.deliver key group consumer id count ACK|NOACK`. It may take a stream past
+    /// `martlet.deliver key group consumer id count ACK|NOACK [idle]`. It may take a stream past
     /// `collection-max`, since a full one must still be consumed.
     private static func deliver(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let after = arguments.keyword(4) == ">" ? nil : try arguments.streamID(4)
         let count = max(1, Int(try arguments.requiredInteger(5)))
-        return KeyOperation(.readModifyWrite, traits: .undoesRemoval) {
+        let claimMs = arguments.argumentCount > 7 ? try arguments.requiredInteger(7) : nil
+        return KeyOperation(
+            .readModifyWrite,
+            traits: claimMs == nil ? .undoesRemoval : [.undoesRemoval, .searchesCollection]
+        ) {
             input throws(CommandFailure) in
             guard let stream = try input.stream() else {
                 return Outcome(.integer(Missing.key.rawValue))
@@ -79,7 +83,8 @@ enum StreamReadCommands {
             let delivery = Delivery(
                 input: input, stream: stream, group: group, consumer: arguments.argument(3))
             if let after { return try delivery.ofPending(after: after, countMax: count) }
-            return try delivery.ofNew(countMax: count, awaitsAck: arguments.keyword(6) == "ack")
+            return try delivery.ofNew(
+                countMax: count, awaitsAck: arguments.keyword(6) == "ack", claimMs: claimMs)
         }
     }
 }
@@ -91,26 +96,55 @@ private struct Delivery {
     let group: StreamGroupView
     let consumer: [UInt8]
 
-    /// Writes nothing if there is no entry, so that an attempt in vain wakes no other waiter.
-    func ofNew(countMax: Int, awaitsAck: Bool) throws(CommandFailure) -> Outcome {
-        let indices = stream.indices(after: group.state.lastDeliveredID).prefix(countMax)
+    /// - Parameter claimMs: the idle time from which pending entries come before new ones.
+    func ofNew(countMax: Int, awaitsAck: Bool, claimMs: Int64?) throws(CommandFailure) -> Outcome {
+        var (state, edits, replies) = (group.state, StreamEdits(), [Reply]())
+        if let claimMs { replies = try claim(idleMs: claimMs, countMax: countMax, &edits) }
+        let indices = stream.indices(after: state.lastDeliveredID).prefix(
+            max(0, countMax - replies.count))
         let entries = try input.entries(of: stream, in: indices)
-        guard !entries.isEmpty else { return Outcome(.null) }
-        try group.checkPending(count: entries.count, consumer: consumer)
-        var (state, edits) = (group.state, visit)
+        replies += entries.map { claimMs == nil ? $0.reply : $0.reply(idleMs: 0, deliveryCount: 0) }
+        if !replies.isEmpty || input.storesActiveTime {
+            input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
+        }
+        guard !replies.isEmpty else { return Outcome(.null, edits.mutation) }
+        try group.checkPending(count: replies.count, consumer: consumer)
         let counters = stream.counters
         for entry in entries where entry.id > state.lastDeliveredID {
             counters.advance(&state, to: entry.id)
             if awaitsAck { edits.set(pending(entry.id, deliveryCount: 1), in: group) }
         }
         edits.set(state)
-        return Outcome(.array(entries.map(\.reply)), edits.mutation)
+        return Outcome(.array(replies), edits.mutation)
+    }
+
+    /// Takes over the entries that have been idle longest.
+    private func claim(idleMs: Int64, countMax: Int, _ edits: inout StreamEdits)
+        throws(CommandFailure) -> [Reply]
+    {
+        let idle = group.pending { input.idleMs(since: $0.deliveredMs) >= idleMs }.sorted {
+            $0.deliveredMs < $1.deliveredMs
+        }
+        try input.checkReply(elements: min(countMax, idle.count))
+        try group.checkPending(count: min(countMax, idle.count), consumer: consumer)
+        var (replies, budget) = ([Reply](), input.makeReplyBudget())
+        for old in idle where replies.count < countMax && stream.contains(old.id) {
+            let shown = stream.entries(withID: old.id).map {
+                $0.reply(
+                    idleMs: input.idleMs(since: old.deliveredMs), deliveryCount: old.deliveryCount)
+            }
+            try budget.spend(on: shown)
+            replies += shown
+            edits.set(pending(old.id, deliveryCount: old.deliveryCount &+ 1), in: group)
+        }
+        return replies
     }
 
     func ofPending(after id: StreamID, countMax: Int) throws(CommandFailure) -> Outcome {
         try input.checkReply(elements: min(countMax, group.pendingCount(of: consumer)))
         let found = id.successor.map { group.pending(of: consumer, from: $0, countMax: countMax) }
-        var (replies, edits) = ([Reply](), visit)
+        var (replies, edits) = ([Reply](), StreamEdits())
+        input.note(consumer: consumer, of: group, isActive: false, in: &edits)
         var budget = input.makeReplyBudget()
         for old in found ?? [] {
             let entries = stream.entries(withID: old.id)
@@ -124,13 +158,6 @@ private struct Delivery {
             edits.set(pending(old.id, deliveryCount: old.deliveryCount &+ 1), in: group)
         }
         return Outcome(.array(replies), edits.mutation)
-    }
-
-    /// Creates the consumer, or notes that it was seen.
-    private var visit: StreamEdits {
-        var edits = StreamEdits()
-        edits.set(StreamConsumer(name: consumer, seenMs: input.nowMs), inGroup: group.state.name)
-        return edits
     }
 
     private func pending(_ id: StreamID, deliveryCount: UInt64) -> PendingEntry {

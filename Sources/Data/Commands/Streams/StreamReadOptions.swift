@@ -5,8 +5,10 @@ internal import MartletRESP
 struct StreamReadOptions: Sendable {
     struct Source: Sendable {
         let key: [UInt8]
-        /// Nil for `$` and `>`.
+        /// Nil for `$`, `+` and `>`.
         var after: StreamID?
+        /// `+`
+        let wantsLast: Bool
     }
 
     var sources: [Source] = []
@@ -15,21 +17,27 @@ struct StreamReadOptions: Sendable {
     /// Nil without `BLOCK`; 0 for no limit.
     private(set) var timeoutMs: UInt64?
     private(set) var awaitsAck = true
+    /// `CLAIM`: pending entries that have been idle this long are delivered first.
+    private(set) var claimMs: Int64?
 
     init(_ arguments: any RequestArguments, hasGroup: Bool) throws(CommandFailure) {
         let first = try readOptions(arguments, hasGroup: hasGroup)
         let count = (arguments.argumentCount - first) / 2
         guard first + 2 * count == arguments.argumentCount else {
+            let (name, sign) = hasGroup ? ("xreadgroup", ">") : ("xread", "$")
             throw CommandFailure(
-                "ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be "
-                    + "specified.")
+                "ERR Unbalanced '\(name)' list of streams: for each stream key an ID or "
+                    + "'\(sign)' must be specified.")
         }
         guard member != nil || !hasGroup else {
             throw CommandFailure("ERR Missing GROUP option for XREADGROUP")
         }
         for index in first..<first + count {
             let after = try Self.position(arguments, at: index + count, hasGroup: hasGroup)
-            sources.append(Source(key: arguments.argument(index), after: after))
+            sources.append(
+                Source(
+                    key: arguments.argument(index), after: after,
+                    wantsLast: arguments.keyword(index + count) == "+"))
         }
     }
 
@@ -59,6 +67,13 @@ struct StreamReadOptions: Sendable {
             case "group" where left > 1:
                 try requireGroup(for: "GROUP")
                 member = (arguments.argument(index + 1), arguments.argument(index + 2))
+            case "claim" where left > 0:
+                try requireGroup(for: "CLAIM")
+                claimMs = try arguments.requiredInteger(
+                    index + 1, else: "ERR min-idle-time is not an integer or out of range")
+                guard claimMs ?? 0 >= 0 else {
+                    throw CommandFailure("ERR min-idle-time must be a positive integer")
+                }
             case "noack":
                 try requireGroup(for: "NOACK")
                 awaitsAck = false
@@ -71,23 +86,25 @@ struct StreamReadOptions: Sendable {
 
     /// The number of arguments that an option takes up.
     fileprivate static func width(of option: Keyword) -> Int {
-        option == "group" ? 3 : option == "block" || option == "count" ? 2 : 1
+        option == "group" ? 3 : ["block", "count", "claim"].contains(option) ? 2 : 1
     }
 
     private static func position(_ arguments: any RequestArguments, at index: Int, hasGroup: Bool)
         throws(CommandFailure) -> StreamID?
     {
         switch arguments.keyword(index) {
-        case "$" where hasGroup:
+        case "$" where hasGroup, "+" where hasGroup:
+            let sign = arguments.text(index)
             throw CommandFailure(
-                "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the "
-                    + "history of this consumer by specifying a proper ID, or use the > ID to get "
-                    + "new messages. The $ ID would just return an empty result set.")
+                "ERR The \(sign) ID is meaningless in the context of XREADGROUP: you want to "
+                    + "read the history of this consumer by specifying a proper ID, or use the > "
+                    + "ID to get new messages. The \(sign) ID would just return an empty result "
+                    + "set.")
         case ">" where !hasGroup:
             throw CommandFailure(
                 "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
                     + "<group> <consumer> option.")
-        case "$", ">": return nil
+        case "$", "+", ">": return nil
         default:
             let id = try arguments.streamID(index)
             // As in Redis, the greatest ID stands for `>`.

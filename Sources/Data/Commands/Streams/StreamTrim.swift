@@ -13,6 +13,7 @@ struct StreamTrim: Sendable {
     private enum Threshold { case length(Int), id(StreamID) }
 
     private var threshold: Threshold?
+    private var policy: StreamRemoval.Policy?
     private var isApproximate = false
     /// 0 for none.
     private var limit: Int?
@@ -31,6 +32,8 @@ struct StreamTrim: Sendable {
                 guard limit ?? 0 >= 0 else {
                     throw CommandFailure("ERR The LIMIT argument must be >= 0.")
                 }
+            } else if policy == nil, let given = StreamRemoval.Policy(keyword) {
+                policy = given
             } else if isAdd, keyword == "nomkstream" {
                 createsStream = false
             } else {
@@ -77,8 +80,46 @@ struct StreamTrim: Sendable {
         CommandFailure("ERR syntax error, " + text)
     }
 
+    var traits: KeyOperation.Traits {
+        policy == .onlyAcknowledged
+            ? [.isRecent, .searchesCollection] : policy == nil ? [] : .isRecent
+    }
+
+    /// The removals and their number, which exceeds the stream's length if the added entry goes
+    /// too.
+    func edits(
+        of stream: StreamView, adding added: StreamID? = nil, _ metadata: inout StreamMetadata
+    ) throws(CommandFailure) -> (StreamEdits, count: Int) {
+        let wanted = removedCount(in: stream, adding: added)
+        guard wanted > 0, let policy, policy != .keepReferences, stream.groupCount > 0 else {
+            var edits = StreamEdits()
+            if wanted > 0, let last = wanted > stream.count ? added : stream.id(at: wanted - 1) {
+                edits.removeEntries(through: last)
+            }
+            return (edits, wanted)
+        }
+        var end = min(wanted, stream.count)
+        if policy == .onlyAcknowledged {
+            // Newer entries go in place of pending ones, but none that a group has yet to read.
+            if case .length = threshold { end = stream.count }
+            for group in stream.groups() {
+                end = min(end, stream.indices(after: group.state.lastDeliveredID).lowerBound)
+            }
+        }
+        var removal = try StreamRemoval(from: stream, policy, count: min(end, wanted))
+        var index = 0
+        while index < end, removal.count < wanted {
+            if removal.mayRemove(stream.id(at: index)) { removal.remove(stream.id(at: index)) }
+            index += 1
+        }
+        if removal.count > 0, removal.greatestID != stream.id(at: removal.count - 1) {
+            metadata.maxDeletedID = max(metadata.maxDeletedID, removal.greatestID)
+        }
+        return (removal.edits, policy == .onlyAcknowledged ? removal.count : wanted)
+    }
+
     /// How many of the oldest entries go, counting one that is being added.
-    func removedCount(in stream: StreamView, adding added: StreamID? = nil) -> Int {
+    private func removedCount(in stream: StreamView, adding added: StreamID? = nil) -> Int {
         let length = stream.count + (added == nil ? 0 : 1)
         let excess: Int
         switch threshold {

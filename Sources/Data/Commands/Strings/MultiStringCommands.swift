@@ -32,8 +32,15 @@ enum MultiStringCommands {
             complexity: "O(N) where N is the number of keys to set.",
             summary: "Set multiple keys to multiple values, only if none of the keys exist",
             run: .keyOrPlan(StringCommands.setNX) { arguments throws(CommandFailure) in
-                arguments.argumentCount == 3 ? nil : try MultiSetIfAbsent(arguments)
+                arguments.argumentCount == 3 ? nil : try ConditionalMultiSet(ifAbsent: arguments)
             }),
+        CommandSpec(
+            "msetex", arity: -4, group: .string, since: "8.4.0",
+            flags: [.write, .denyoom, .movableKeys], categories: [.write, .string, .slow],
+            keys: [KeySpec(countAt: 1, step: 2, [.overwrite, .update])],
+            complexity: "O(1) per key",
+            summary: "Set several keys with one expiry, optionally if all or none exist",
+            run: .plan(ConditionalMultiSet.init(withOptions:))),
     ]
 }
 
@@ -78,24 +85,54 @@ private struct MultiSet: MultiKeyCommand {
     }
 }
 
-private struct MultiSetIfAbsent: MultiKeyCommand {
+/// `MSETNX` and `MSETEX`.
+private struct ConditionalMultiSet: MultiKeyCommand {
     private var unchecked: KeyBatches
     private var unwritten: KeyBatches
-    /// True once no key was found to exist.
+    /// The reply of `EXISTS` that fails the condition.
+    private var failing = Reply.integer(1)
+    /// Of each `SET`.
+    private var options: [[UInt8]] = []
+    /// True once the condition is known to hold.
     private(set) var writesBlindly = false
 
-    init(_ arguments: any RequestArguments) throws(CommandFailure) {
+    init(ifAbsent arguments: any RequestArguments) throws(CommandFailure) {
         unchecked = try KeyBatches(pairsOf: "msetnx", arguments)
+        unwritten = unchecked
+    }
+
+    init(withOptions arguments: any RequestArguments) throws(CommandFailure) {
+        guard let count = arguments.integer(1), count > 0 else {
+            throw CommandFailure("ERR invalid numkeys value")
+        }
+        guard count <= (arguments.argumentCount - 2) / 2 else {
+            throw CommandFailure("ERR wrong number of key-value pairs")
+        }
+        let words = arguments.arguments(from: 2 + 2 * Int(count))
+        let parsed = try StringCommands.parseSetOptions(ArgumentList(words), from: 0)
+        guard !parsed.returnsOld else { throw .syntax }
+        switch parsed.condition {
+        case .always: writesBlindly = true
+        case .ifAbsent: break
+        case .ifPresent: failing = .integer(0)
+        case .ifValue: throw .syntax
+        }
+        if case .expire(let expiry) = parsed.expiry {
+            _ = try expiry.positiveTimeMs(nowMs: 0, command: "msetex")
+        }
+        // Of a repeated option the last counts.
+        options = words.filter { ![.nx, .xx].contains(Keyword($0)) }.suffix(2)
+        unchecked = KeyBatches(arguments, from: 2, step: 2, keyCount: Int(count))
         unwritten = unchecked
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         if !writesBlindly {
-            if replies.contains(.integer(1)) { return .finished(.integer(0)) }
+            if replies.contains(failing) { return .finished(.integer(0)) }
             if let batch = unchecked.next() { return .each(batch, .exists) }
             writesBlindly = true
         }
-        return unwritten.nextWrites() ?? .finished(.integer(1))
+        return unwritten.nextWrites(options: options) ?? .finished(.integer(1))
     }
 }
 
@@ -109,13 +146,17 @@ extension KeyBatches {
     }
 
     /// The writes of the next batch of pairs. If a key is repeated, its last value wins.
-    fileprivate mutating func nextWrites() -> MultiKeyPlan.Step? {
+    fileprivate mutating func nextWrites(options: [[UInt8]] = []) -> MultiKeyPlan.Step? {
         guard let indices = nextIndices() else { return nil }
         var seen = Set<[UInt8]>(minimumCapacity: indices.underestimatedCount)
         let last = indices.reversed().filter { seen.insert(arguments[$0]).inserted }
         return .requests(
             last.reversed().map {
-                KeyRequest(key: arguments[$0], operation: .set(arguments[$0 + 1]))
+                let value = arguments[$0 + 1]
+                return KeyRequest(
+                    key: arguments[$0],
+                    operation: options.isEmpty
+                        ? .set(value) : Operation("SET", arguments: [value] + options))
             })
     }
 }

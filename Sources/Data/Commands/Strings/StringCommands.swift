@@ -6,7 +6,7 @@ internal import MartletRESP
 enum StringCommands {
     static let all: [CommandSpec] = [
         own, MultiStringCommands.all, SubstringCommands.all, CounterCommands.all,
-        [SubsequenceRequest.spec],
+        [SubsequenceRequest.spec], ComparisonCommands.all,
     ].flatMap { $0 }
 
     private static let own: [CommandSpec] = [
@@ -27,7 +27,7 @@ enum StringCommands {
                     from: 1, last: 0, step: 1, [.readWrite, .access, .update, .variable],
                     notes: "RW and ACCESS due to the optional `GET` argument",
                     conditional: KeySpec.ConditionalAccess(
-                        options: [.get, .ifEqual], from: 3,
+                        options: [.get] + ValueCondition.options, from: 3,
                         present: [.readWrite, .access, .update],
                         absent: [.overwrite, .update]))
             ],
@@ -91,20 +91,20 @@ enum StringCommands {
             run: .key(setNX)),
     ]
 
-    private enum Condition: Equatable {
+    enum Condition: Equatable {
         case always, ifAbsent, ifPresent
-        case ifEqual([UInt8])
+        case ifValue(ValueCondition)
     }
 
     /// What `SET` or `GETEX` is asked to do with the key's TTL.
-    private enum ExpiryOption: Equatable {
+    enum ExpiryOption: Equatable {
         case keep, remove
         case expire(Expiry)
 
         var isExpiry: Bool { if case .expire = self { true } else { false } }
     }
 
-    private struct SetOptions {
+    struct SetOptions {
         var condition = Condition.always
         var expiry = ExpiryOption.remove
         var returnsOld = false
@@ -118,31 +118,38 @@ enum StringCommands {
 
     private static func set(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let value = arguments.argument(2)
-        let options = try parseSetOptions(arguments)
-        var size = value.count
-        if case .ifEqual(let expected) = options.condition { size += expected.count }
+        let options = try parseSetOptions(arguments, from: 3)
+        var (size, traits) = (value.count, KeyOperation.Traits.mayKeepValue)
+        if case .ifValue(let condition) = options.condition {
+            size += condition.operand.count
+            if condition.option != .ifEqual { traits.insert(.isRecent) }
+        }
         return KeyOperation(
             options.isBlind ? .blindWrite : .readModifyWrite, payloadSize: size,
-            workload: .stores(value.count), traits: .mayKeepValue
+            workload: .stores(value.count), traits: traits
         ) { input throws(CommandFailure) in
             try assign(value, options, input)
         }
     }
 
-    private static func parseSetOptions(
-        _ arguments: ArgumentList
+    static func parseSetOptions(
+        _ arguments: ArgumentList, from first: Int
     ) throws(CommandFailure) -> SetOptions {
         var options = SetOptions()
-        var index = 3
+        var index = first
         while index < arguments.argumentCount {
             switch arguments.keyword(index) {
             case .nx where options.condition == .always || options.condition == .ifAbsent:
                 options.condition = .ifAbsent
             case .xx where options.condition == .always || options.condition == .ifPresent:
                 options.condition = .ifPresent
-            case .ifEqual where options.condition == .always && index + 1 < arguments.argumentCount:
+            case let option where ValueCondition.options.contains(option):
                 index += 1
-                options.condition = .ifEqual(arguments.argument(index))
+                guard options.condition == .always, index < arguments.argumentCount else {
+                    throw .syntax
+                }
+                options.condition = .ifValue(
+                    ValueCondition(option: option, operand: arguments.argument(index)))
             case .get: options.returnsOld = true
             case .keepTTL where !options.expiry.isExpiry: options.expiry = .keep
             default:
@@ -192,8 +199,10 @@ enum StringCommands {
         switch options.condition {
         case .ifAbsent where input.exists, .ifPresent where !input.exists:
             return Outcome(old ?? .null)
-        case .ifEqual(let expected):
-            guard try reply(input) == .bulk(expected) else { return Outcome(old ?? .null) }
+        case .ifValue(let condition):
+            guard try condition.holds(for: input.string()?.bytes) else {
+                return Outcome(old ?? .null)
+            }
         case .always, .ifAbsent, .ifPresent: break
         }
         // A value that has already expired would never be visible.

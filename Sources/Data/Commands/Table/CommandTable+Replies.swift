@@ -49,7 +49,7 @@ extension CommandTable {
             keys.isCounted
             ? [
                 .bulk("keynumidx"), .integer(0), .bulk("firstkey"), .integer(1),
-                .bulk("keystep"), .integer(1),
+                .bulk("keystep"), .integer(Int64(keys.step)),
             ]
             : [
                 .bulk("lastkey"), .integer(Int64(keys.last)),

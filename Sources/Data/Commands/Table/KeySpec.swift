@@ -47,8 +47,8 @@ public struct KeySpec: Sendable {
     }
 
     /// As many keys as the argument at `index` says, directly after it.
-    init(countAt index: Int, _ access: KeyAccess, notes: String? = nil) {
-        self.init(from: index + 1, last: -1, step: 1, access, notes: notes)
+    init(countAt index: Int, step: Int = 1, _ access: KeyAccess, notes: String? = nil) {
+        self.init(from: index + 1, last: -1, step: step, access, notes: notes)
         isCounted = true
     }
 
@@ -81,7 +81,8 @@ public struct KeySpec: Sendable {
         let from = search.map { $0.find(arguments, start) ?? count } ?? start + first
         var end = last >= 0 ? min(count, from + last + 1) : count + last + 1
         if isCounted, from < count {
-            end = from + Int(max(0, min(arguments.integer(from - 1) ?? 0, Int64(count - from))))
+            let keyCount = max(0, min(arguments.integer(from - 1) ?? 0, Int64(count)))
+            end = min(count, from + step * Int(keyCount))
         }
         if isHalved { end = from + (count - from) / 2 }
         return stride(from: from, to: end, by: step)

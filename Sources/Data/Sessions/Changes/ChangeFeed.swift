@@ -87,6 +87,13 @@ public final class ChangeFeed {
         _ change: FeedRequest.Change, on classes: KeyEventClasses, by client: UInt64?
     ) {
         if tracksHere { loopsToWake += desk.shared.trackedKeys.invalidate(change.key, by: client) }
+        // A cluster client subscribes at every master, and expects each key's events from its own.
+        if !change.events.isEmpty, let map = desk.slotMap(),
+            case let position = Position(of: change.key),
+            !map.own.contains(where: { $0.contains(position) })
+        {
+            return
+        }
         func publish(_ kind: String, _ name: [UInt8], _ payload: [UInt8]) {
             let name = Array("__\(kind)@\(change.database)__:".utf8) + name
             let channel = Subscription(kind: .channel, name: name)

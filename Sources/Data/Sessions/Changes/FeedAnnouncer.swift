@@ -11,8 +11,6 @@ public final class FeedAnnouncer {
     private var announced = FeedInterest.none
     /// Whether every reachable member has responded to the last announcement.
     private var wasHeard = true
-    private var waiters: [Int: () -> Void] = [:]
-    private var lastWaiter = 0
 
     init(_ desk: ClientDesk) { self.desk = desk }
 
@@ -24,13 +22,10 @@ public final class FeedAnnouncer {
         }
     }
 
-    /// Calls `done` once all loops follow the leases.
-    func refreshLoops(done: @escaping () -> Void) {
-        lastWaiter += 1
-        waiters[lastWaiter] = done
-        desk.node.gather(origin: desk.index, { $0.feed.refresh() }) { [lastWaiter] desk, _ in
-            desk.announcer.waiters.removeValue(forKey: lastWaiter)?()
-        }
+    /// Calls `done` once all loops follow the leases and the settings.
+    public func refreshLoops(done: @escaping () -> Void) {
+        let done = desk.resuming { _ in done() }
+        desk.node.gather(origin: desk.index, { $0.feed.refresh() }) { _, _ in done(.ok) }
     }
 
     /// Renews or ends the lease. Called every second, and when a member connects.

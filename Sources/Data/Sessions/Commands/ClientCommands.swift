@@ -77,6 +77,9 @@ struct ClientCommands: CommandHandler {
         } catch {
             return answer(.error(error.text))
         }
+        if let id = filter.ids.first, desk.otherNode(ofClient: id) != nil {
+            return answer(ClientRequest(action: .kill, id: id, arguments: arguments))
+        }
         // The client that asks must still get its answer.
         let own = info.id
         if filter.matches(session) { session.closeAfterReply() }
@@ -95,22 +98,21 @@ struct ClientCommands: CommandHandler {
 
     private func unblock(_ arguments: [[UInt8]]) {
         guard arguments.count <= 4 else { return answer(.error("ERR syntax error")) }
-        let reply: Reply
+        var error: [[UInt8]] = []
         switch arguments.count == 4 ? Keyword(arguments[3]) : "timeout" {
-        case "timeout": reply = .nullArray
-        case "error": reply = .error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+        case "timeout": break
+        case "error": error = [Array("UNBLOCKED client unblocked via CLIENT UNBLOCK".utf8)]
         default: return answer(.error("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR"))
         }
         guard let id = Int64(decimal: arguments[2]) else {
             return answer(.error("ERR value is not an integer or out of range"))
         }
-        answerGathered { desk -> Bool in
-            let blocked = desk.sessions.all.first { $0.info.id == id }?.blocked
-            blocked?.stop(with: reply)
-            return blocked != nil
-        } _: { _, found in
-            .integer(found.contains(true) ? 1 : 0)
-        }
+        answer(ClientRequest(action: .unblock, id: id, arguments: error))
+    }
+
+    private func answer(_ request: ClientRequest) {
+        let number = reserveReply()
+        request.send(from: desk) { [desk] in desk.sessions.complete(number, $0) }
     }
 
     // MARK: PAUSE

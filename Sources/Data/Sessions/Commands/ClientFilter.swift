@@ -8,7 +8,7 @@ struct ClientFilter: Sendable {
     /// No client here is a replica or another master.
     private enum ClientType { case normal, subscriber, replication }
 
-    private var ids: [Int64] = []
+    private(set) var ids: [Int64] = []
     private var address: String?
     private var localAddress: String?
     private var userID: UInt64?

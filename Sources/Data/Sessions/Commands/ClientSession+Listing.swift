@@ -3,9 +3,16 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
+public import MartletRecords
 
 extension ClientSession {
     public var isBlocked: Bool { blocked?.hasWaited == true }
+    /// The keys that it waits for, and whether their deletion would end the wait.
+    public var awaitedKeys: (keys: [ObjectKey], needsKey: Bool) {
+        guard let blocked else { return ([], false) }
+        if case .group = blocked.wait.wants.first { return (blocked.keys, true) }
+        return (blocked.keys, false)
+    }
     public var isSubscribed: Bool { !subscriptions.isEmpty }
 
     /// This client as CLIENT LIST and CLIENT INFO show it.

@@ -30,7 +30,7 @@ extension CommandResponder {
     /// Keeps a place for a reply that comes later, by `complete`.
     public func deferReply() -> UInt32 { session.deferReply() }
 
-    func complete(_ sequence: UInt32, _ reply: Reply) { session.complete(sequence, reply) }
+    public func complete(_ sequence: UInt32, _ reply: Reply) { session.complete(sequence, reply) }
 
     /// Keeps the place of a reply that another thread or loop brings: by `SessionTable.complete`,
     /// or by the message `reply`.

@@ -64,21 +64,38 @@ struct FunctionCommands: CommandHandler {
         if let unknown = options.first(where: { Keyword($0) != "replace" }) {
             return answer(.error("ERR Unknown option given: \(Self.text(unknown.prefix(128)))"))
         }
-        do throws(ScriptFailure) {
-            let library = try desk.scripts.load(library: code)
-            change(session.deferReply(bytes: code.count), success: .bulk(library.name)) {
-                catalog, nowUs throws(ScriptFailure) in
-                let policy: FunctionCatalog.Policy = options.isEmpty ? .add : .replace
-                return try catalog.loading([library], policy, nowUs: nowUs)
-            }
-        } catch {
-            answer(error.reply)
+        let sequence = session.deferReply(bytes: code.count)
+        load(code, sequence) { library in
+            add(
+                [library], options.isEmpty ? .add : .replace, sequence, success: .bulk(library.name)
+            )
         }
     }
 
+    private func load(_ code: [UInt8], _ sequence: UInt32, then next: @escaping (Library) -> Void) {
+        desk.scripts.libraries.load(code) { result in
+            switch result {
+            case .success(let library): next(library)
+            case .failure(let error): complete(sequence, error.reply)
+            }
+        }
+    }
+
+    private func add(
+        _ libraries: [Library], _ policy: FunctionCatalog.Policy, _ sequence: UInt32,
+        success: Reply = .ok
+    ) {
+        change(sequence, success: success) { catalog, nowUs throws(ScriptFailure) in
+            try catalog.loading(libraries, policy, mayRepeat: mayRepeat, nowUs: nowUs)
+        }
+    }
+
+    /// A cluster client sends each change to every master, and expects all of them to succeed.
+    private var mayRepeat: Bool { desk.configuration.isClusterMode }
+
     private func delete(_ name: String) {
         change(deferReply()) { catalog, nowUs throws(ScriptFailure) in
-            try catalog.deleting(name, nowUs: nowUs)
+            try catalog.deleting(name, mayRepeat: mayRepeat, nowUs: nowUs)
         }
     }
 
@@ -121,25 +138,15 @@ struct FunctionCommands: CommandHandler {
         }
     }
 
-    /// Loads one library in each pass, since that can take milliseconds.
     private func restore(
         _ codes: ArraySlice<[UInt8]>, after loaded: [Library], _ policy: FunctionCatalog.Policy,
         _ sequence: UInt32
     ) {
-        guard let code = codes.first else {
-            return change(sequence) { catalog, nowUs throws(ScriptFailure) in
-                try catalog.loading(loaded, policy, nowUs: nowUs)
-            }
+        guard loaded.reduce(0, { $0 + $1.size }) <= FunctionCatalog.sizeMax else {
+            return complete(sequence, FunctionCatalog.full.reply)
         }
-        do throws(ScriptFailure) {
-            let all = loaded + [try desk.scripts.load(library: code)]
-            guard all.reduce(0, { $0 + $1.size }) <= FunctionCatalog.sizeMax else {
-                throw FunctionCatalog.full
-            }
-            desk.loop.after(ms: 1) { restore(codes.dropFirst(), after: all, policy, sequence) }
-        } catch {
-            complete(sequence, error.reply)
-        }
+        guard let code = codes.first else { return add(loaded, policy, sequence) }
+        load(code, sequence) { restore(codes.dropFirst(), after: loaded + [$0], policy, sequence) }
     }
 
     // MARK: Reading

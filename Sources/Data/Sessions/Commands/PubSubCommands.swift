@@ -58,7 +58,7 @@ struct PubSubCommands: CommandHandler {
         }
     }
 
-    private static func sum(_ replies: [Reply]) -> Int64 {
+    static func sum(_ replies: [Reply]) -> Int64 {
         replies.reduce(0) { if case .integer(let count) = $1 { $0 + count } else { $0 } }
     }
 

@@ -26,18 +26,17 @@ struct TrackingCommands: CommandHandler {
         }
         let (number, own) = (reserveReply(), info.id)
         guard let id = options.redirect else { return begin(options, nil, answering: number) }
-        desk.node.gather(origin: desk.index) { desk in
-            desk.sessions.all.first { $0.info.id == id }.map {
-                SessionTracking.Target(id: id, loop: desk.index, index: $0.index)
-            }
-        } done: { desk, found in
+        ClientRequest(action: .attach, id: id).send(from: desk) { [desk] reply in
             guard let session = desk.sessions.session(of: RequestNumber(rawValue: number)),
                 session.info.id == own, !session.state.isGone
             else { return }
-            guard let target = found.lazy.compactMap({ $0 }).first else {
+            guard case .array(let place) = reply, case .integer(let loop) = place.first,
+                case .integer(let index) = place.last
+            else {
                 let text = "ERR The client ID you want redirect to does not exist"
-                return desk.sessions.complete(number, .error(text))
+                return desk.sessions.complete(number, reply.isError ? reply : .error(text))
             }
+            let target = SessionTracking.Target(id: id, loop: Int(loop), index: Int(index))
             Self(session: session).begin(options, target, answering: number)
         }
     }

@@ -19,10 +19,11 @@ final class BlockedCommand {
     private var plan: MultiKeyPlan
     private let sequence: UInt32
     private let waiter: UInt64
-    private let keys: [ObjectKey]
+    let keys: [ObjectKey]
     private var joinedCount = 0
     private var client: BlockedClient
     private var cancelTimer: (() -> Void)?
+    private var cancelPoll: (() -> Void)?
 
     init(
         _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, _ arguments: ArgumentList,
@@ -84,6 +85,18 @@ final class BlockedCommand {
         if progress.plan.isTransaction { progress.plan = plan }
         carryOut(client.finishAttempt(reply))
         if joinsNow, !isOver, let wants = plan.wait?.wants { join(wants) }
+        schedulePoll()
+    }
+
+    private func schedulePoll() {
+        guard let ms = wait.pollMs, !isOver else { return }
+        cancelPoll?()
+        cancelPoll = session.desk.loop.schedule(afterMs: ms) { [weak self] in
+            guard let self else { return }
+            cancelPoll = nil
+            guard !session.desk.pause.isOn else { return schedulePoll() }
+            for key in keys.indices where !isOver { carryOut(client.noteTurn(key)) }
+        }
     }
 
     /// Ends the wait with `reply`, unless an attempt in flight finds an element.
@@ -126,6 +139,7 @@ final class BlockedCommand {
     private func end() {
         session.blocked = nil
         cancelTimer.take()?()
+        cancelPoll.take()?()
         for key in keys.prefix(joinedCount) { send(.leave, key) }
     }
 

@@ -45,9 +45,11 @@ extension ClientSession {
         if options.replyMode == .skipThis { options.replyMode = .on }
     }
 
-    /// The error for the command in the parser if it needs collections or databases, which the
+    /// The error for the command in the parser if it needs a feature level that the
     /// cluster lacks. Members of an earlier release would not know it.
     func refusalByFeatureLevel(of command: CommandID, _ invocation: Invocation) -> Reply? {
+        if let refusal = desk.refusal(ofRecent: invocation, command) { return refusal }
+        guard !desk.hasCollections else { return nil }
         let inner =
             command == .dynamoCall ? CommandUse.all(in: input.parser).last?.spec.id : command
         guard let inner, inner.needsCollections else {
@@ -106,5 +108,13 @@ extension ClientSession {
         if id == .command { options.slotMap.isRouting = true }
         if let reply = CommandTable.reply(to: id, arguments) { return answer(reply) }
         SessionCommands.carryOut(id, arguments, for: self)
+    }
+}
+
+extension ClientDesk {
+    func refusal(ofRecent invocation: Invocation, _ command: CommandID) -> Reply? {
+        guard featureLevel < .recentCommands, invocation.isRecent else { return nil }
+        let subject = "this form of \(command.description.uppercased())"
+        return .error("ERR " + FeatureLevel.recentCommands.refusal(of: subject, at: featureLevel))
     }
 }

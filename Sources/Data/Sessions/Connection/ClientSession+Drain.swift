@@ -43,7 +43,7 @@ extension ClientSession {
     /// What sets up a connection, or tells a client where else to go.
     private static let servedWhileDraining: [CommandID] = [
         .auth, .hello, .select, .clientSetName, .clientSetInfo, .consistency, .ringWatch, .info,
-        .clusterSlots, .clusterShards, .clusterNodes, .shutdown,
+        .clusterSlots, .clusterShards, .clusterNodes, .sentinel, .shutdown,
     ]
 
     /// Whether a command that arrives during the drain is to be refused.

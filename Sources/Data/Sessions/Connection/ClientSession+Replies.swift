@@ -92,6 +92,7 @@ extension ClientSession {
         case .on, .skipNext:
             if output.append(reply, options.encoder) > SessionOutput.batchBytesMax { send() }
         }
+        if !heldMessages.isEmpty { releaseMessages() }
         // Also without output: other commands may have waited for this one.
         markDirty()
     }

@@ -2,6 +2,7 @@ internal import MartletAccessControl
 public import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -37,6 +38,10 @@ public final class ClientSession {
     var activity: SessionActivity
     var drain = SessionDrain()
     var subscriptions = SessionSubscriptions()
+    /// Messages that wait for the next reply.
+    var heldMessages: [Reply] = []
+    /// Whether a client of another node has redirected its invalidations here.
+    var isRemoteRedirectTarget = false
     /// Nil unless `CLIENT TRACKING` is on.
     var tracking: SessionTracking?
     /// The last of the pending commands, if that may wait for an element.
@@ -53,7 +58,8 @@ public final class ClientSession {
         host = desk.host
         self.dirty = dirty
         self.stream = stream
-        info = ClientInfo(id: desk.totals.nextID(), now: desk.loop.now)
+        info = ClientInfo(
+            id: ClientID.make(desk.totals.nextID(), on: desk.host.number), now: desk.loop.now)
         info.address = stream.peerAddress
         info.localAddress = stream.localAddress
         pending = PendingReplies(firstSequence: firstSequence)
@@ -192,7 +198,7 @@ public final class ClientSession {
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
         if access.isScreened, !screen(invocation) || !trackCommand() { return }
-        if !desk.hasCollections, let command,
+        if desk.featureLevel < .recentCommands, let command,
             let refusal = refusalByFeatureLevel(of: command, invocation)
         {
             return reject(command, refusal)

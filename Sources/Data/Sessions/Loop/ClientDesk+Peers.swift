@@ -6,7 +6,7 @@ public import MartletRESP
 public struct MemberReplies {
     public internal(set) var replies: [Reply] = []
     /// Whether every reachable member has responded.
-    var isComplete = true
+    public internal(set) var isComplete = true
     /// Whether the request was not even sent to one of them, because too much waits already.
     var isOverloaded = false
 }
@@ -21,6 +21,8 @@ extension ClientDesk {
             scripts.exchange.serve(request, done: done)
         } else if let request = FeedRequest(words: words) {
             feed.serve(request, from: node, done)
+        } else if let request = ClientRequest(words: words) {
+            request.serve(on: self, isRemote: true, done: done)
         } else if let renewal = LeaseRenewal(words: words) {
             renewal.apply(on: self.node)
             done(.ok)
@@ -65,11 +67,23 @@ extension ClientDesk {
         if missing == 0 { done(result) }
     }
 
+    /// Returns a function that any thread calls once, and that has `done` called on this loop.
+    public func resuming(_ done: @escaping (Reply) -> Void) -> @Sendable (Reply) -> Void {
+        lastResumption += 1
+        resumptions[lastResumption] = done
+        return { [node, index, lastResumption] reply in
+            node.onDesk(index) { $0.resumptions.removeValue(forKey: lastResumption)?(reply) }
+        }
+    }
+
     public func linkOpened() { announcer.renew() }
 
     public func linkClosed(to node: NodeNumber) {
         calls.fail(node)
         // The node may have had invalidations left to send.
         if index == 0 { invalidateEverything() }
+        for session in sessions.all where session.isRemoteRedirectTarget && session.state.isOpen {
+            session.push(invalidating: [.null], isRedirected: true)
+        }
     }
 }

@@ -34,6 +34,9 @@ public final class ClientDesk {
     public private(set) lazy var keyReader = KeyReader(self)
     public internal(set) var calls = PeerCalls()
     var ownRequests = OwnRequests()
+    /// Who waits for another thread. They stay here so that no other thread releases them.
+    var resumptions: [UInt64: (Reply) -> Void] = [:]
+    var lastResumption: UInt64 = 0
     let frequencies = KeyFrequencies()
 
     /// The settings as they stand now.
@@ -82,7 +85,7 @@ public final class ClientDesk {
     var pause = ClientPause()
     public private(set) lazy var scripts = ScriptDesk(self)
     /// The node is shutting down: see `SessionDrain`.
-    var isDraining = false
+    public internal(set) var isDraining = false
     private var lastSlotMap: SlotMap?
     var cancelPauseTimer: (() -> Void)?
 
@@ -145,7 +148,7 @@ public final class ClientDesk {
         scheduler.discardAll()
         (scheduler, batches) = (TransactionScheduler(self), RequestBatches(self))
         (longCommands, pause, scripts) = (LongCommands(), ClientPause(), ScriptDesk(self))
-        (calls, ownRequests) = (PeerCalls(), OwnRequests())
+        (calls, ownRequests, resumptions) = (PeerCalls(), OwnRequests(), [:])
         (monitors, subscribers, trackers, cancelPauseTimer) = ([], [:], [:], nil)
     }
 

@@ -8,6 +8,8 @@ internal import MartletRESP
 enum ChannelRequest {
     /// The response is the number of receivers.
     case publish(ChannelMessage)
+    /// The same without a message. From feature level 4 on.
+    case receivers(Subscription)
     /// The response lists those that have subscribers, and match the pattern if there is one.
     case names(ChannelSpec.Kind, pattern: [UInt8]?)
     /// The response has the number of subscribers for each.
@@ -22,6 +24,7 @@ enum ChannelRequest {
             switch self {
             case .publish(let message):
                 ("publish", message.channel.kind, [message.channel.name, message.payload])
+            case .receivers(let channel): ("receivers", channel.kind, [channel.name])
             case .names(let kind, let pattern): ("names", kind, pattern.map { [$0] } ?? [])
             case .counts(let kind, let names): ("counts", kind, names)
             }
@@ -37,6 +40,8 @@ enum ChannelRequest {
         case "publish" where words.count == 5 && kind != .pattern:
             let channel = Subscription(kind: kind, name: words[3])
             self = .publish(ChannelMessage(channel: channel, payload: words[4]))
+        case "receivers" where words.count == 4:
+            self = .receivers(Subscription(kind: kind, name: words[3]))
         case "names": self = .names(kind, pattern: words.dropFirst(3).first)
         case "counts": self = .counts(kind, Array(words.dropFirst(3)))
         default: return nil

@@ -4,6 +4,12 @@ internal import MartletRESP
 
 /// A loop's subscribers.
 extension ClientDesk {
+    /// Publishes on this node only.
+    public func announce(_ payload: String, on name: String) {
+        let channel = Subscription(kind: .channel, name: Array(name.utf8))
+        _ = serve(.publish(ChannelMessage(channel: channel, payload: Array(payload.utf8))))
+    }
+
     /// Carries out a request of this node's client or of a peer.
     func serve(_ request: ChannelRequest) -> Reply {
         let hub = shared.channels
@@ -13,6 +19,7 @@ extension ClientDesk {
             for loop in loops where loop != index { node.onDesk(loop) { $0.deliverMessages() } }
             if receivers > 0 { deliverMessages() }
             return .integer(Int64(receivers))
+        case .receivers(let channel): return .integer(Int64(hub.receiverCount(of: channel)))
         case .names(let kind, let pattern):
             let glob = pattern.map { Glob($0) }
             return .array(
@@ -32,7 +39,7 @@ extension ClientDesk {
         for (subscription, message) in inbox.deliveries {
             let push = subscription.push(of: message)
             for session in (subscribers[subscription] ?? [:]).values where session.state.isOpen {
-                session.push(push)
+                session.deliver(push)
             }
         }
         guard inbox.hasOverflowed else { return }
@@ -44,6 +51,24 @@ extension ClientDesk {
 }
 
 extension ClientSession {
+    private static let heldMessagesMax = 64
+
+    /// As in Redis, a client gets its own message after the reply of the command that sent it.
+    fileprivate func deliver(_ message: Reply) {
+        let isBusy = transaction.execution != nil || !pending.isEmpty && blocked == nil
+        if isBusy, options.encoder.version == .three, heldMessages.count < Self.heldMessagesMax,
+            message.memorySize <= SessionOutput.batchBytesMax
+        {
+            return heldMessages.append(message)
+        }
+        releaseMessages()
+        push(message)
+    }
+
+    func releaseMessages() {
+        for message in exchange(&heldMessages, with: []) where !state.isGone { push(message) }
+    }
+
     func subscribe(_ subscription: Subscription) {
         guard subscriptions.insert(subscription) else { return }
         desk.subscribers[subscription, default: [:]][index] = self

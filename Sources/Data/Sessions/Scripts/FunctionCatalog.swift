@@ -24,6 +24,8 @@ public struct FunctionCatalog: Sendable {
         var functions: [Function] = []
         /// Nil until this node has loaded the code.
         var loaded: Library?
+        /// Whether a client of this node has asked for this state. Neither stored nor sent.
+        var isRequestedHere = false
 
         /// Breaks a tie in the same way on every node.
         fileprivate func supersedes(_ other: Entry) -> Bool {
@@ -63,7 +65,13 @@ public struct FunctionCatalog: Sendable {
 
     public mutating func merge(_ other: FunctionCatalog) {
         flushStamp = max(flushStamp, other.flushStamp)
-        entries.merge(other.entries) { $1.supersedes($0) ? $1 : $0 }
+        entries.merge(other.entries) { own, new in
+            var winner = new.supersedes(own) ? new : own
+            if own.code == new.code {
+                winner.isRequestedHere = own.isRequestedHere || new.isRequestedHere
+            }
+            return winner
+        }
         var sorted = entries.values.filter { $0.stamp > flushStamp }
             .sorted { ($0.stamp, $0.name) < ($1.stamp, $1.name) }
         var excess = sorted.count { $0.code.isEmpty } - Self.tombstonesMax
@@ -94,7 +102,10 @@ public struct FunctionCatalog: Sendable {
     }
 
     /// The change that loads `added`. With `.flush` and no libraries it is `FUNCTION FLUSH`.
-    func loading(_ added: [Library], _ policy: Policy, nowUs: UInt64) throws(ScriptFailure)
+    ///
+    /// - Parameter mayRepeat: whether a change that another node has made succeeds once here too.
+    func loading(_ added: [Library], _ policy: Policy, mayRepeat: Bool = false, nowUs: UInt64)
+        throws(ScriptFailure)
         -> FunctionCatalog
     {
         var change = FunctionCatalog()
@@ -102,7 +113,12 @@ public struct FunctionCatalog: Sendable {
         if policy == .flush { change.flushStamp = stamp - 1 }
         var kept = policy == .flush ? [] : libraries
         for library in added {
-            let exists = policy != .replace && kept.contains { $0.name == library.name }
+            let exists =
+                policy != .replace
+                && kept.contains {
+                    $0.name == library.name
+                        && (!mayRepeat || $0.isRequestedHere || $0.code != library.code)
+                }
             guard !exists, change.entries[library.name] == nil else {
                 let shown = policy == .add ? "'\(library.name)'" : library.name
                 throw ScriptFailure("ERR Library \(shown) already exists")
@@ -111,7 +127,7 @@ public struct FunctionCatalog: Sendable {
                 name: library.name, stamp: stamp, code: library.code,
                 functions: library.functions.map {
                     Function(name: $0.name, description: $0.description, flags: $0.flags)
-                }, loaded: library)
+                }, loaded: library, isRequestedHere: true)
         }
         kept.removeAll { change.entries[$0.name] != nil }
         var names = Set(kept.flatMap(\.functions).map { $0.name.lowercased() })
@@ -130,12 +146,16 @@ public struct FunctionCatalog: Sendable {
         "ERR at most \(librariesMax) libraries of \(sizeMax) bytes together can be loaded")
 
     /// The change that deletes a library.
-    func deleting(_ name: String, nowUs: UInt64) throws(ScriptFailure) -> FunctionCatalog {
-        guard entries[name]?.code.isEmpty == false else {
+    func deleting(_ name: String, mayRepeat: Bool = false, nowUs: UInt64) throws(ScriptFailure)
+        -> FunctionCatalog
+    {
+        guard let entry = entries[name], !entry.code.isEmpty || mayRepeat && !entry.isRequestedHere
+        else {
             throw ScriptFailure("ERR Library not found")
         }
         var change = FunctionCatalog()
-        change.entries[name] = Entry(name: name, stamp: max(nowUs, newestStamp + 1))
+        change.entries[name] = Entry(
+            name: name, stamp: max(nowUs, newestStamp + 1), isRequestedHere: true)
         return change
     }
 

@@ -27,6 +27,7 @@ public final class ScriptDesk {
     private static let killAgeNsMin: UInt64 = 100_000_000
 
     let exchange: ScriptExchange
+    let libraries: LibraryLoader
     private unowned let desk: ClientDesk
     /// The transactions that may have a Lua state, and those that wait for that in order.
     private var running: [ScriptTransaction] = []
@@ -39,6 +40,7 @@ public final class ScriptDesk {
     init(_ desk: ClientDesk) {
         self.desk = desk
         exchange = ScriptExchange(desk)
+        libraries = LibraryLoader(desk)
     }
 
     public var runningCount: Int { running.count }
@@ -55,17 +57,7 @@ public final class ScriptDesk {
         }
     }
 
-    func load(library code: [UInt8]) throws(ScriptFailure) -> Library {
-        try Self.checkSize(of: code)
-        do {
-            let options = ScriptOptions(memoryBytesMax: desk.configuration.scriptMemoryBytesMax)
-            return try desk.interpreter.load(library: code, options: options)
-        } catch {
-            throw ScriptFailure(error.message)
-        }
-    }
-
-    private static func checkSize(of code: [UInt8]) throws(ScriptFailure) {
+    static func checkSize(of code: [UInt8]) throws(ScriptFailure) {
         guard code.count > ScriptTable.bodySizeMax else { return }
         throw ScriptFailure("ERR a script or library has at most \(ScriptTable.bodySizeMax) bytes")
     }
@@ -109,7 +101,7 @@ public final class ScriptDesk {
         }
         var library = entry.loaded
         if library == nil {
-            let loaded = try load(library: entry.code)
+            let loaded = try libraries.open(entry)
             store.functions.withLock { $0.noteLoaded(loaded) }
             library = loaded
         }

@@ -13,9 +13,6 @@ final class ScriptExchange {
 
     private unowned let desk: ClientDesk
     private let store: SharedSessionState
-    /// Who waits for the disk. They stay here so that no other thread releases them.
-    private var saving: [UInt64: (Bool) -> Void] = [:]
-    private var saves: UInt64 = 0
     private var seconds = 0
     private var isSynchronizing = false
 
@@ -48,9 +45,9 @@ final class ScriptExchange {
             guard (flushStamp, digest) != summary else { return done(.ok) }
             done(.array(everything.words.map { .bulk($0) }))
         case .kill(let functions):
-            let done = desk.loop.confine(done)
+            let done = desk.resuming(done)
             desk.node.gather(origin: desk.index, { $0.scripts.kill(functions: functions) }) {
-                done()(.integer(Int64($1.reduce(0, +))))
+                done(.integer(Int64($1.reduce(0, +))))
             }
         }
     }
@@ -64,13 +61,9 @@ final class ScriptExchange {
     }
 
     private func save(_ done: @escaping (Reply) -> Void) {
-        saves += 1
-        let (token, node, loop) = (saves, desk.node, desk.index)
-        saving[token] = {
+        let done = desk.resuming(done)
+        desk.node.saveScripts {
             done($0 ? .ok : .error("ERR", .partlyDone, "the change was made, but is not on disk"))
-        }
-        node.saveScripts { isSaved in
-            node.onDesk(loop) { $0.scripts.exchange.saving.removeValue(forKey: token)?(isSaved) }
         }
     }
 

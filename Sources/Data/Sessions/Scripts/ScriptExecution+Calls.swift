@@ -1,10 +1,11 @@
 internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
 
-/// `redis.call`: which commands a script may run, and how. The error texts are those of Redis 7.0.
+/// `redis.call`: which commands a script may run, and how. The error texts are those of Redis.
 extension ScriptExecution {
     private static let notAllowed = Reply.error("ERR This Redis command is not allowed from script")
 
@@ -24,13 +25,12 @@ extension ScriptExecution {
         if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
         current = (spec.id, desk.loop.now.monotonicNs)
         let invocation = Invocation.interpret(ofScript: arguments)
+        if let refusal = desk.refusal(ofRecent: invocation, spec.id) { return .reply(refusal) }
         switch invocation {
         case .failure(let error): return .reply(error)
         case .session(let id, _): return effect(ofKeyless: id, words)
         case .key, .plan:
             if session.tracking != nil, spec.flags.contains(.readonly) {
-                // Redis 7.0 tracks the declared keys, and later releases those that are read.
-                session.track(call.keys)
                 session.trackReads(of: arguments)
             }
             let run = CommandRun(invocation, named: spec.name, in: database)
@@ -64,23 +64,7 @@ extension ScriptExecution {
         if session.mode != .normal, !spec.flags.isDisjoint(with: [.write, .readonly]) {
             return .error("ERR Replica can't interact with the keyspace")
         }
-        if spec.group == .stream, spec.flags.contains(.blocking), Self.hasBlockOption(arguments) {
-            return .error("ERR \(spec.name) command is not allowed with BLOCK option from scripts")
-        }
         return nil
-    }
-
-    private static func hasBlockOption(_ arguments: ArgumentList) -> Bool {
-        var index = 1
-        while index < arguments.argumentCount {
-            switch arguments.keyword(index) {
-            case "block": return true
-            case "streams": return false
-            case "group": index += 3
-            default: index += 1
-            }
-        }
-        return false
     }
 
     private func effect(ofKeyless id: CommandID, _ words: [[UInt8]]) -> Effect {
@@ -92,6 +76,9 @@ extension ScriptExecution {
         case .time:
             let us = desk.node.clusterTimeUs
             return .reply(.array([.bulk("\(us / 1_000_000)"), .bulk("\(us % 1_000_000)")]))
+        // No replica has the script's writes yet.
+        case .wait: return .reply(.integer(0))
+        case .waitAOF: return .reply(.array([.integer(0), .integer(0)]))
         case .select: return .reply(select(words[1]))
         case .publish: return publish(words, .channel)
         case .shardPublish: return publish(words, .shardChannel)
@@ -127,6 +114,25 @@ extension ScriptExecution {
         guard transaction.buffer(ChannelMessage(channel: channel, payload: words[2])) else {
             return .abort(.error("ERR Script aborted: its messages exceeded the memory limit"))
         }
-        return .reply(.integer(Int64(desk.shared.channels.receiverCount(of: channel))))
+        return countReceivers(of: channel)
+    }
+
+    /// Other members are asked once per channel, and no more after one has failed to respond.
+    private func countReceivers(of channel: Subscription) -> Effect {
+        let own = desk.serve(.receivers(channel))
+        if let known = receiverCounts?[channel] { return .reply(known) }
+        guard receiverCounts != nil, desk.featureLevel >= .nodeRequests,
+            desk.host.topology.members.count > 1
+        else { return .reply(own) }
+        let startNs = desk.loop.now.monotonicNs
+        return .query { [desk] done in
+            desk.askMembers(ChannelRequest.receivers(channel).words) { [weak self] members in
+                let count = Reply.integer(PubSubCommands.sum(members.replies + [own]))
+                self?.receiverCounts?[channel] = count
+                if !members.isComplete { self?.receiverCounts = nil }
+                self?.transaction.extendLimit(ns: desk.loop.now.monotonicNs - startNs)
+                done(count)
+            }
+        }
     }
 }

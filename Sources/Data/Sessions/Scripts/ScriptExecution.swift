@@ -39,6 +39,8 @@ final class ScriptExecution {
     private var hasCalledWrite = false
     /// What the run is resumed with.
     private var reply: Reply?
+    /// The replies of its `PUBLISH` calls; nil once a member has failed to respond.
+    var receiverCounts: [Subscription: Reply]? = [:]
     /// The command that is being run, for the statistics.
     var current: (id: CommandID, startedNs: UInt64)?
 

@@ -35,17 +35,28 @@ extension ClientDesk {
         if index == 0 {
             wakeTrackers(shared.trackedKeys.trim(keysMax: configuration.trackedKeysMax))
         }
-        for session in trackers.values { session.releaseInvalidations(isOverdue: true) }
+        for session in trackers.values {
+            if let tracking = session.tracking, exchange(&tracking.hasGap, with: false) {
+                session.hold(.everything)
+            }
+            session.releaseInvalidations(isOverdue: true)
+        }
+    }
+
+    /// A client of this loop, unless it has gone.
+    func session(at target: SessionTracking.Target) -> ClientSession? {
+        let session = sessions.session(
+            of: RequestNumber(loop: index, session: target.index, sequence: 0))
+        return session?.info.id == target.id && session?.state.isOpen == true ? session : nil
     }
 
     /// Writes messages that `tracker` redirects to a client of this loop.
     func redirect(
         _ messages: [Reply], to target: SessionTracking.Target, from tracker: SessionTracking.Target
     ) {
-        let number = RequestNumber(loop: index, session: target.index, sequence: 0)
-        guard let session = sessions.session(of: number), session.info.id == target.id,
-            session.state.isOpen
-        else { return node.onDesk(tracker.loop) { $0.trackers[tracker.id]?.noteGone(target) } }
+        guard let session = session(at: target) else {
+            return node.onDesk(tracker.loop) { $0.trackers[tracker.id]?.noteGone(target) }
+        }
         session.push(invalidating: messages, isRedirected: true)
     }
 }

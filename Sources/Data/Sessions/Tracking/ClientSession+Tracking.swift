@@ -1,5 +1,6 @@
 internal import MartletAccessControl
 internal import MartletCommands
+internal import MartletEssentials
 internal import MartletRESP
 
 /// Client-side caching: registering reads, and sending invalidations.
@@ -114,11 +115,26 @@ extension ClientSession {
         guard let target = tracking.target else {
             return push(invalidating: messages, isRedirected: false)
         }
+        guard ClientID.node(of: target.id) == host.number else {
+            return send(messages, toRemote: target)
+        }
         let own = SessionTracking.Target(id: info.id, loop: desk.index, index: index)
         guard target.loop != desk.index else {
             return desk.redirect(messages, to: target, from: own)
         }
         desk.node.onDesk(target.loop) { $0.redirect(messages, to: target, from: own) }
+    }
+
+    private func send(_ messages: [Reply], toRemote target: SessionTracking.Target) {
+        var request = ClientRequest(action: .invalidate, id: target.id)
+        request.arguments = [target.loop, target.index].map { [UInt8](decimal: Int64($0)) }
+        for case .array(let keys) in messages {
+            for case .bulk(let key) in keys { request.arguments.append(key) }
+        }
+        request.send(from: desk) { [desk, id = info.id] reply in
+            if reply == .integer(0) { desk.trackers[id]?.noteGone(target) }
+            if reply.isError { desk.trackers[id]?.tracking?.hasGap = true }
+        }
     }
 
     /// The payloads: null for everything, or else keys. Those of one prefix share a message.

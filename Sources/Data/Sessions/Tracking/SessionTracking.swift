@@ -2,7 +2,7 @@ internal import MartletEssentials
 
 /// The state of a connection that has `CLIENT TRACKING` on. Confined to its session's loop.
 final class SessionTracking {
-    /// A client of any loop of this node.
+    /// A client of any loop of any node.
     struct Target: Sendable {
         let id: Int64
         let loop: Int
@@ -23,6 +23,8 @@ final class SessionTracking {
     /// Nil if the connection gets its invalidations itself.
     var target: Target?
     var isTargetGone = false
+    /// Whether an invalidation may not have reached a target on another node.
+    var hasGap = false
     /// `CLIENT CACHING` was given for the next command, or for the current one.
     var isNextMarked = false
     var isMarked = false

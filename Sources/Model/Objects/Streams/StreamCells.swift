@@ -7,7 +7,8 @@ internal import MartletEssentials
 //     2, ID                           entry      varint count, that many sized fields; repeated if
 //                                                several entries with this ID were copied here
 //     3, group                        group      last delivered ID, varint entries read + 1, or 0
-//     4, (group), consumer            consumer   varint time last seen
+//     4, (group), consumer            consumer   varint time last seen; from level 4 on and if it
+//                                                differs, varint time last active or 0
 //     5, (group), ID                  pending    sized consumer, varint time, varint deliveries
 //     6, (group), (consumer), ID      owned      empty: indexes the pending entries by consumer
 //
@@ -118,11 +119,13 @@ extension StreamConsumer {
     init(name: [UInt8], cell bytes: [UInt8]) {
         var reader = ByteReader(bytes)
         self.init(name: name, seenMs: reader.numberOrZero())
+        if let ms = try? reader.readVarint() { activeMs = ms == 0 ? nil : ms }
     }
 
     var cell: [UInt8] {
         var bytes: [UInt8] = []
         bytes.appendVarint(seenMs)
+        if activeMs != seenMs { bytes.appendVarint(activeMs ?? 0) }
         return bytes
     }
 }

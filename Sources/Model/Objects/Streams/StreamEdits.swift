@@ -18,6 +18,8 @@ public struct StreamEdits: Sendable, Equatable {
 
     private(set) var removedRanges: [NameRange] = []
     private(set) var writes: [Write] = []
+    /// For keyspace notifications.
+    public var createsConsumer = false
 
     public init() {}
 
@@ -41,6 +43,10 @@ public struct StreamEdits: Sendable, Equatable {
     /// Nil if there is nothing to write.
     public var mutation: Mutation? {
         removedRanges.isEmpty && writes.isEmpty ? nil : .edit(.stream(self))
+    }
+
+    public var removesEntry: Bool {
+        writes.contains { $0.value == nil && $0.name.starts(with: StreamName.entries) }
     }
 
     /// The metadata does not count, because `XDEL` has to update it.

@@ -15,9 +15,13 @@ public struct StreamGroupView: Sendable {
         }
     }
 
-    public func hasConsumer(_ name: [UInt8]) -> Bool {
-        table.item(named: StreamName.consumers(of: state.name) + name) != nil
+    public func consumer(named name: [UInt8]) -> StreamConsumer? {
+        table.item(named: StreamName.consumers(of: state.name) + name).map {
+            StreamConsumer(name: name, cell: table.value(of: $0))
+        }
     }
+
+    public func hasConsumer(_ name: [UInt8]) -> Bool { consumer(named: name) != nil }
 
     /// An entry that was delivered to two consumers concurrently counts for both, until it is
     /// claimed or acknowledged.
@@ -63,7 +67,9 @@ public struct StreamGroupView: Sendable {
     }
 
     var value: StreamValue.Group {
-        var (consumers, pending) = (consumers(), pending())
+        // A value must equal what its `DUMP` payload decodes to.
+        var consumers = consumers().map { StreamConsumer(name: $0.name, seenMs: $0.seenMs) }
+        let pending = pending()
         var names = Set(consumers.map(\.name))
         for entry in pending where names.insert(entry.consumer).inserted {
             consumers.append(StreamConsumer(name: entry.consumer, seenMs: entry.deliveredMs))

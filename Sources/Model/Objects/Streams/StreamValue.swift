@@ -85,10 +85,13 @@ public struct StreamConsumer: Sendable, Equatable {
     public var name: [UInt8]
     /// Milliseconds since 1970.
     public var seenMs: UInt64
+    /// When it last got an entry; nil for never. `DUMP` payloads do not carry it.
+    public var activeMs: UInt64?
 
     public init(name: [UInt8], seenMs: UInt64) {
         self.name = name
         self.seenMs = seenMs
+        activeMs = seenMs
     }
 }
 

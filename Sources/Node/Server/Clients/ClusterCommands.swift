@@ -77,7 +77,10 @@ struct ClusterCommands: NodeCommandHandler {
         return view
     }
 
-    private var view: ClusterView {
+}
+
+extension NodeCommandHandler {
+    var view: ClusterView {
         // The client of a Unix socket, which has port 0, is on this machine.
         let local = SocketAddress(info.localAddress).flatMap { $0.port == 0 ? nil : $0.host }
         let configuration = node.configuration.current

@@ -38,7 +38,7 @@ struct ConfigurationCommands: NodeCommandHandler {
         let assignments = stride(from: 0, to: words.count, by: 2).map {
             (name: words[$0], value: words[$0 + 1])
         }
-        let events = assignments.first { $0.name.lowercased() == "notify-keyspace-events" }
+        let events = assignments.first { $0.name.lowercased() == KeyEventSetting.name }
         if let events, !events.value.isEmpty {
             do throws(TopologyRefusal) {
                 try desk.host.topology.require(.collections, for: events.name)
@@ -54,9 +54,16 @@ struct ConfigurationCommands: NodeCommandHandler {
         let names = assignments.map(\.name).joined(separator: " ")
         node.log.info(
             "settings changed", ["client": .text(info.address), "names": .text(names)])
-        guard events != nil else { return answerAfterAllLoops() }
-        desk.announcer.announce(answering: reserveReply())
+        guard let events else { return answerAfterAllLoops() }
+        let number = reserveReply()
         session.holdBack()
+        guard desk.host.topology.featureLevel >= .nodeRequests else {
+            return desk.announcer.announce(answering: number)
+        }
+        NodeRequest.keyEvents(events.value).broadcast(from: desk, node) { [desk, node] replies in
+            if replies[0].isError { return node.answer(number, replies[0]) }
+            desk.announcer.announce(answering: number)
+        }
     }
 
     /// Redis' sentences around ours: tools look for their beginnings.
@@ -67,7 +74,8 @@ struct ConfigurationCommands: NodeCommandHandler {
             return "ERR Unknown option or number of arguments for CONFIG SET - '\(name)'"
         case .repeated: reason = "duplicate parameter"
         case .needsRestart, .readOnly, .redisOnly: reason = "can't set immutable config"
-        case .invalidValue, .conflict, .malformed, .file, .noFile, .at: reason = error.description
+        case .invalidValue, .conflict, .malformed, .file, .noFile, .at, .several:
+            reason = error.description
         }
         let name = error.name ?? ""
         return "ERR CONFIG SET failed (possibly related to argument '\(name)') - \(reason)"

@@ -41,6 +41,8 @@ enum NodeCommands {
         }
         add(ClusterCommands.self)
         add(ConfigurationCommands.self)
+        add(DurabilityCommands.self)
+        add(SentinelCommands.self)
         add(ToolCommands.self)
         return handlers
     }()

@@ -25,10 +25,6 @@ struct ToolCommands: NodeCommandHandler {
         .moduleList: { group, _ in group.answer(.array([])) },
         .role: { group, _ in group.answer(.array([.bulk("master"), .integer(0), .array([])])) },
         .shutdown: { $0.shutDown($1) },
-        .wait: { $0.countReplicas($1) },
-        .lastSave: { group, _ in
-            group.answer(.integer(Int64(group.node.startedAt.wallMs / 1000)))
-        },
     ]
 
     // MARK: SHUTDOWN
@@ -59,15 +55,4 @@ struct ToolCommands: NodeCommandHandler {
         "'memory' bounds what is cached and what waits to be written to the disk, 'client-memory' "
         + "what clients make the node hold: INFO memory shows how much that is.\n"
 
-    // MARK: WAIT
-
-    /// All writes of this connection are acknowledged by now, so each is on w replicas at least,
-    /// one of which stands for Redis' master. More are told of them anyway, and nobody would know
-    /// sooner by waiting.
-    private func countReplicas(_ arguments: [[UInt8]]) {
-        guard Int64(decimal: arguments[1]) != nil, let timeoutMs = Int64(decimal: arguments[2])
-        else { return answer(.error("ERR value is not an integer or out of range")) }
-        guard timeoutMs >= 0 else { return answer(.error("ERR timeout is negative")) }
-        answer(.integer(Int64(desk.rules.replicasOfWrites(consistency) - 1)))
-    }
 }

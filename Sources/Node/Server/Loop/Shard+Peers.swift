@@ -57,12 +57,12 @@ extension Shard: PeerHost {
             loop.readClocks()
         case .execute(let id, let arguments):
             drainIntake()
-            if serveJobs(arguments, done: { [weak self] in self?.answer(id, $0, on: link) }) {
-                return
+            let done: (Reply) -> Void = { [weak self] in self?.answer(id, $0, on: link) }
+            if serveJobs(arguments, done: done) { return }
+            if let request = NodeRequest(words: arguments) {
+                return request.serve(on: clients, services, done: done)
             }
-            return clients.serve(arguments, from: node) { [weak self] in
-                self?.answer(id, $0, on: link)
-            }
+            return clients.serve(arguments, from: node, done: done)
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .executed, .refused, .control:

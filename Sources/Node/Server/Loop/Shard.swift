@@ -635,9 +635,14 @@ final class Shard {
         }
     }
 
+    private var sentinelMaster = SentinelMaster()
+
     private func secondPassed() {
         clients.secondPassed()
-        if index == 0 { services.access.audit.tick() }
+        if index == 0 {
+            services.access.audit.tick()
+            sentinelMaster.announceChange(clients, services)
+        }
         peers.secondPassed()
         hotKeys.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)

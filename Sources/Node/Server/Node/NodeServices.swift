@@ -36,6 +36,9 @@ final class NodeServices: Sendable {
     let access: NodeAccess
     let scripts: ScriptStorage
     let scriptWriter = WorkerPool(name: "scripts", threads: 1, queueMax: 16_384)
+    /// Of the last `SAVE`, or of the start.
+    let lastSaveSeconds: Atomic<UInt64>
+    let keyEvents: KeyEventSetting
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses
@@ -83,6 +86,8 @@ final class NodeServices: Sendable {
         scripts = ScriptStorage(
             of: access.sessionState, storage: storage, writer: scriptWriter, log: log)
         scripts.load()
+        keyEvents = KeyEventSetting(configuration, storage: storage, log: log)
+        lastSaveSeconds = Atomic(startedAt.wallMs / 1000)
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts

@@ -19,7 +19,8 @@ public enum Program {
                 try Node.start(store, log: log).run()
             }
         } catch let error as ConfigurationError {
-            fail(error.description, status: 2)
+            for problem in error.problems { report(problem.description) }
+            ProcessExit.now(status: 2)
         } catch let error as StartFailure {
             if error.isInterruption { Lifecycle.shared.exitBeforeServing() }
             fail(error.description)
@@ -29,8 +30,12 @@ public enum Program {
         ProcessExit.now(status: 0)
     }
 
-    private static func fail(_ reason: String, status: Int32 = 1) -> Never {
+    private static func report(_ reason: String) {
         StandardError.write("martlet: \(reason.printable)\n")
-        ProcessExit.now(status: status)
+    }
+
+    private static func fail(_ reason: String) -> Never {
+        report(reason)
+        ProcessExit.now(status: 1)
     }
 }

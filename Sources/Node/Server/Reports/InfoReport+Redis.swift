@@ -49,6 +49,8 @@ extension InfoReport {
             ("client_recent_max_output_buffer", "\(total.outputBytesMax)"),
             ("blocked_clients", "\(total.blockedClients)"),
             ("tracking_clients", "\(services.sessionState.trackedKeys.counts.clients)"),
+            ("total_blocking_keys", "\(total.awaitedKeys.count)"),
+            ("total_blocking_keys_on_nokey", "\(total.awaitedKeys.count(where: \.value))"),
             ("pubsub_clients", "\(total.subscribers)"),
         ]
     }
@@ -82,6 +84,7 @@ extension InfoReport {
             ("mem_fragmentation_ratio", "1.00"),
             ("mem_clients_normal", "\(services.clients.bufferedBytes)"),
             ("mem_allocator", "libc"),
+            ("lazyfree_pending_objects", "0"),
             ("martlet_memory", "\(configuration.memoryBytes)"),
             ("martlet_object_cache_bytes", "\(total.cacheBytes)"),
             ("martlet_block_cache_bytes", "\(storage.blockCacheBytes)"),
@@ -95,7 +98,7 @@ extension InfoReport {
             ("async_loading", "0"),
             ("rdb_changes_since_last_save", "\(total.unsyncedWrites)"),
             ("rdb_bgsave_in_progress", "0"),
-            ("rdb_last_save_time", "\(services.startedAt.wallMs / 1000)"),
+            ("rdb_last_save_time", "\(services.lastSaveSeconds.load(ordering: .relaxed))"),
             ("rdb_last_bgsave_status", "ok"),
             ("aof_enabled", "1"),
             ("aof_rewrite_in_progress", "0"),

@@ -1,6 +1,8 @@
 internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
 internal import MartletScripting
 internal import MartletSessions
 
@@ -28,6 +30,8 @@ struct ShardFigures: Sendable {
     var inputBytesMax = 0
     var outputBytesMax = 0
     var blockedClients = 0
+    /// By position: whether a reader of a consumer group is among the waiters.
+    var awaitedKeys: [Position: Bool] = [:]
     var subscribers = 0
     var runningScripts = 0
     /// Of running scripts, and of the Lua states that are kept for later ones.
@@ -67,7 +71,11 @@ struct ShardFigures: Sendable {
         for session in shard.clients.allSessions {
             inputBytesMax = max(inputBytesMax, session.info.inputBytes)
             outputBytesMax = max(outputBytesMax, session.info.outputBytes)
-            if session.isBlocked { blockedClients += 1 }
+            if session.isBlocked {
+                blockedClients += 1
+                let (awaited, needsKey) = session.awaitedKeys
+                awaitedKeys.merge(awaited.lazy.map { ($0.position, needsKey) }) { $0 || $1 }
+            }
             if session.isSubscribed { subscribers += 1 }
         }
         let scripts = shard.clients.scripts
@@ -109,6 +117,7 @@ struct ShardFigures: Sendable {
         inputBytesMax = max(inputBytesMax, other.inputBytesMax)
         outputBytesMax = max(outputBytesMax, other.outputBytesMax)
         blockedClients += other.blockedClients
+        awaitedKeys.merge(other.awaitedKeys) { $0 || $1 }
         runningScripts += other.runningScripts
         scriptBytes += other.scriptBytes
         idleLuaBytes += other.idleLuaBytes

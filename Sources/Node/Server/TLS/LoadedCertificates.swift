@@ -11,7 +11,9 @@ struct TLSSettings: Equatable {
     let clientAuthentication: TLSMode
     let certificateFile: String
     let keyFile: String
+    let passphrase: Secret
     let caFile: String
+    let clientCAFile: String
     let peerName: String?
     let versions: ClosedRange<TLSContext.Version>
 
@@ -20,7 +22,9 @@ struct TLSSettings: Equatable {
         clientAuthentication = configuration.tlsClientAuthentication
         certificateFile = configuration.tlsCertificateFile
         keyFile = configuration.tlsKeyFile
+        passphrase = configuration.tlsPassphrase
         caFile = configuration.tlsCAFile
+        clientCAFile = configuration.tlsClientCAFile
         peerName = configuration.tlsPeerName.isEmpty ? nil : configuration.tlsPeerName
         versions =
             switch configuration.tlsProtocols {
@@ -30,9 +34,17 @@ struct TLSSettings: Equatable {
             }
     }
 
+    /// - Parameter file: empty for the system's CAs and the node's own chain.
+    func context(trusting file: String) throws(TLSError) -> TLSContext {
+        try TLSContext(
+            certificateFile: certificateFile, keyFile: keyFile,
+            caFile: file.isEmpty ? certificateFile : file,
+            trustsSystem: file.isEmpty, passphrase: passphrase.revealed, versions: versions)
+    }
+
     /// Of the contents, not the times: Kubernetes replaces a secret by switching a link.
     func digestOfFiles() -> [UInt8] {
-        [certificateFile, keyFile, caFile].flatMap { path in
+        [certificateFile, keyFile, caFile, clientCAFile].flatMap { path in
             // An unreadable file counts as empty here; loading it reports the cause.
             Cryptography.sha256((try? FileSystem.read(path, bytesMax: Self.fileBytesMax)) ?? [])
         }
@@ -42,7 +54,10 @@ struct TLSSettings: Equatable {
 /// A node's certificate, key and CAs, read and proved to work together.
 struct LoadedCertificates {
     let settings: TLSSettings
+    /// For peers.
     let context: TLSContext
+    /// For the client and admin ports.
+    let clientContext: TLSContext
     /// Taken before the files were loaded, so that a change meanwhile is noticed.
     let digest: [UInt8]
     /// In Unix seconds. For the CAs it is the earliest in the chain above the node's certificate.
@@ -56,16 +71,17 @@ struct LoadedCertificates {
         self.settings = settings
         self.peerName = peerName
         digest = settings.digestOfFiles()
-        context = try TLSContext(
-            certificateFile: settings.certificateFile, keyFile: settings.keyFile,
-            caFile: settings.caFile, versions: settings.versions)
+        context = try settings.context(trusting: settings.caFile)
+        clientContext =
+            settings.clientCAFile.isEmpty
+            ? context : try settings.context(trusting: settings.clientCAFile)
         let expiry: [Int]
         do throws(TLSError) {
             expiry = try context.verifyOwnCertificate()
         } catch {
             throw TLSError(
                 "\(settings.certificateFile) is not a valid node certificate under the CAs in "
-                    + "\(settings.caFile): \(error)")
+                    + "\(settings.caFile.isEmpty ? "that file" : settings.caFile): \(error)")
         }
         nodeExpiry = expiry.first ?? 0
         caExpiry = expiry.dropFirst().min() ?? nodeExpiry

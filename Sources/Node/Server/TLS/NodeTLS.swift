@@ -90,7 +90,9 @@ final class NodeTLS: Sendable {
     }
 
     private func policy(for port: Port) -> TLSAcceptor.Policy {
-        let (settings, context) = state.withLock { ($0.settings, $0.loaded?.context) }
+        let (settings, context) = state.withLock {
+            ($0.settings, port == .peer ? $0.loaded?.context : $0.loaded?.clientContext)
+        }
         let demand: TLSSession.ClientCertificate =
             switch (port, settings.clientAuthentication) {
             case (.peer, _): .node

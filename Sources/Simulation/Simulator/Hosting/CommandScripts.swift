@@ -32,7 +32,11 @@ final class CommandScripts: ScriptInterpreter {
         return Script(sha: chunk.key, body: body, flags: [], hasShebang: false, chunk: chunk)
     }
 
-    func load(library code: [UInt8], options: ScriptOptions) throws(ScriptError) -> Library {
+    func load(library code: [UInt8], options: ScriptOptions) throws(ScriptError) -> LibraryLoad {
+        throw ScriptError("ERR the simulator has no libraries")
+    }
+
+    func chunk(ofLibrary code: [UInt8]) throws(ScriptError) -> ScriptChunk {
         throw ScriptError("ERR the simulator has no libraries")
     }
 

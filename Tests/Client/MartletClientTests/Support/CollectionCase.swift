@@ -365,6 +365,12 @@ extension CollectionCase {
             try await $0.xread(after: ["t": id, "s": .zero])
         },
         write("XDEL s 5-1", ":1", "1") { try await $0.xdel("s", [id]) },
+        write("XDELEX s ACKED IDS 1 5-1", "*1 :2", "[2]") {
+            try await $0.xdelex("s", [id], .onlyAcknowledged).map(\.rawValue)
+        },
+        write("XACKDEL s g DELREF IDS 1 5-1", "*1 :1", "[1]") {
+            try await $0.xackdel("s", group: "g", [id], .deleteReferences).map(\.rawValue)
+        },
         write("XTRIM s MINID 5-1", ":2", "2") { try await $0.xtrim("s", .minID(id)) },
         write("XSETID s 5-1", "+OK", "[]") { try await $0.xsetid("s", to: id) },
         write("XGROUP CREATE s g $ MKSTREAM", "+OK", "[]") {

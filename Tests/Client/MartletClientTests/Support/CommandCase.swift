@@ -60,6 +60,11 @@ extension CommandCase {
             try await $0.mget(["k", "l"], as: Int.self)
         },
         CommandCase("MSET k v") { try await $0.mset(["k": "v"]) },
+        CommandCase("MSETEX 1 k 1 KEEPTTL XX", .integer(0), false) {
+            try await $0.msetex(["k": 1], if: .isPresent, expiry: .unchanged)
+        },
+        CommandCase("DELEX k IFEQ v", .integer(1), true) { try await $0.delex("k", ifEqual: "v") },
+        CommandCase("DIGEST k", .bulk("ab"), "ab") { try await $0.digest("k") },
         CommandCase("MSETNX k 1", .integer(0), false) { try await $0.msetnx(["k": 1]) },
         CommandCase("APPEND k v", .integer(2), 2) { try await $0.append("v", to: "k") },
         CommandCase("STRLEN k", .integer(2), 2) { try await $0.strlen("k") },

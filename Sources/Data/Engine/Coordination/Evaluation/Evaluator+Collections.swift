@@ -17,6 +17,7 @@ extension Evaluator {
             collectionSizeMax: context.settings.collectionSizeMax,
             randomSeed: context.now.monotonicNs ^ count << 40)
         input.replySizeMax = context.settings.replySizeMax
+        input.storesActiveTime = context.routing.featureLevel >= .recentCommands
         return input
     }
 
