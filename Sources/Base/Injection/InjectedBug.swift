@@ -245,6 +245,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case appliesPatchesOutOfOrder
     /// The record of a removed cell stays on disk.
     case keepsRemovedCells
+    /// A node retires its earlier actors without proof that it has all their writes.
+    case retiresActorsEarly
     /// A collection's tombstone removes elements that it has not seen.
     case removalBeatsUnseenAdd
     /// A live collection is taken for a tombstone, and purged.
@@ -318,6 +320,10 @@ public enum InjectedBug: CaseIterable, Sendable {
     case storesRefusedWrites
     /// A key's home publishes `expired` without asking the other replicas.
     case publishesOwnExpiry
+    /// The home drops its own copy of an evicted key, and replicates no deletion.
+    case evictsLocally
+    /// Eviction takes keys that are outside its bound.
+    case evictsOtherKeys
     /// A purge does not wait for a transaction that may extend an expired key's TTL.
     case purgesHeldKeys
     /// A node does not load its intents when it starts.

@@ -28,6 +28,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let diskReserve = fourth
     /// Blocking pops that can be undone without undoing a deletion.
     public static let popReceipts = fourth
+    /// Collections are stored as pages and copied in steps, and hints may be patches.
+    public static let pagedCollections = fourth
     /// Each user has its own `DCALL ONCE` tokens.
     public static let userTokens = fourth
     /// Durable intents, lease renewal, and the other messages of large and grouped transactions.
@@ -36,6 +38,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let recentCommands = fourth
     /// Requests about another node's clients, subscribers, settings and log.
     public static let nodeRequests = fourth
+    /// `SizeBound` in the topology, its messages, and the eviction index.
+    public static let sizeBounds = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -85,6 +89,7 @@ extension TopologyChange {
         case .setKeyspace(_, _, _, _, .some): .intents
         case .setKeyspace(_, _, _, .some, _): .orderedMode
         case .setDatabase: .linearizableMode
+        case .setBound: .sizeBounds
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

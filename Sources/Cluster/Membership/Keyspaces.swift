@@ -53,6 +53,9 @@ public struct Keyspaces: Hashable, Sendable {
 
     public func keyspace(of key: [UInt8]) -> Keyspace? { finder.index(of: key).map { all[$0] } }
 
+    /// The index in `all` of the key's keyspace.
+    public func index(of key: [UInt8]) -> Int? { finder.index(of: key) }
+
     private func firstIndex(notBefore prefix: [UInt8]) -> Int {
         all.firstIndex { !$0.prefix.lexicographicallyPrecedes(prefix) } ?? all.count
     }

@@ -54,7 +54,9 @@ extension Topology {
         case .steer(let order, let number): try next.steer(order, plan: number)
         case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
         case .setDatabase(let database, let isOn): next.set(database, isLinearizable: isOn)
+        case .setBound(let update): try next.apply(update)
         }
+        try next.reviewBounds()
         try next.noteModes(since: self)
         // Who was given up before may yet hold something by the table.
         let isPlanned = !change.forgotten.contains { id in

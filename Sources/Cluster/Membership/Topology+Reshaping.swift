@@ -18,7 +18,9 @@ extension Topology {
             if case .setDatabase(let database, let isOn) = change {
                 next.set(database, isLinearizable: isOn)
             }
+            if case .setBound(let update) = change { try next.apply(update) }
             try next.take(keyspaces(after: change))
+            try next.reviewBounds()
             try next.noteModes(since: self)
             return nil
         } catch {

@@ -49,6 +49,8 @@ public struct Topology: Hashable, Sendable {
     /// The ACL users. Empty below feature level 2.
     public internal(set) var users = UserRecords()
     public internal(set) var linearizable = Linearizable()
+    /// Nil until the cluster has had a size bound, since a step cannot remove a section.
+    public internal(set) var usedBounds: [SizeBound]?
 
     /// The topology of a new cluster of one.
     ///

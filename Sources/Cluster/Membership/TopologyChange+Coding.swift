@@ -22,6 +22,7 @@ internal import MartletPlacement
 //     15 set user        update (see UserRecords.swift)
 //     16 delete users    count (varint), names (varint size and bytes each)
 //     17 set database    its number (1), whether it is linearizable (1)
+//     18 set bound       update (see SizeBound.swift)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -44,6 +45,7 @@ extension TopologyChange {
         case setUser = 15
         case deleteUsers = 16
         case setDatabase = 17
+        case setBound = 18
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -93,6 +95,9 @@ extension TopologyChange {
         case .finalize(let level): bytes += [Kind.finalize.rawValue, level.rawValue]
         case .setDatabase(let database, let isLinearizable):
             bytes += [Kind.setDatabase.rawValue, database.number, isLinearizable ? 1 : 0]
+        case .setBound(let update):
+            bytes.append(Kind.setBound.rawValue)
+            update.encode(into: &bytes)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -147,6 +152,7 @@ extension TopologyChange {
         case .setDatabase:
             guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
             self = .setDatabase(database, isLinearizable: try reader.readByte() != 0)
+        case .setBound: self = .setBound(try SizeBound.Update(from: &reader))
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

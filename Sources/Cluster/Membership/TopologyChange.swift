@@ -32,6 +32,8 @@ public enum TopologyChange: Hashable, Sendable {
     case unsetKeyspace(prefix: [UInt8])
     /// Makes all keys of a database linearizable, or leaves their modes to keyspaces and settings.
     case setDatabase(Database, isLinearizable: Bool)
+    /// A keyspace has to exist before it gets a bound.
+    case setBound(SizeBound.Update)
     /// Raises the cluster's feature level, once every member has durably committed to it.
     case finalize(FeatureLevel)
     /// Creates or replaces an ACL user, unless it has changed since the update's base.
@@ -48,7 +50,7 @@ public enum TopologyChange: Hashable, Sendable {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .finalize, .setUser, .deleteUsers, .setDatabase:
+            .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
             false
         }
     }
@@ -79,7 +81,8 @@ extension Topology {
             }
         case .setKeyspace(let prefix, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
-        case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase:
+        case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
+            .setBound:
             false
         }
     }

@@ -8,6 +8,7 @@ internal import MartletEssentials
 //     1 feature level    level (1)
 //     2 users            see UserRecords.swift
 //     3 linearizable     see Linearizable.swift
+//     4 size bounds      see SizeBound.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -20,12 +21,14 @@ enum TopologySection: Hashable, Sendable {
     case featureLevel(FeatureLevel)
     case users(UserRecords)
     case linearizable(Linearizable)
+    case bounds([SizeBound])
 
     private var tag: UInt8 {
         switch self {
         case .featureLevel: 1
         case .users: 2
         case .linearizable: 3
+        case .bounds: 4
         }
     }
 
@@ -34,6 +37,7 @@ enum TopologySection: Hashable, Sendable {
         case .featureLevel(let level): bytes.append(level.rawValue)
         case .users(let users): users.encode(into: &bytes)
         case .linearizable(let keys): keys.encode(into: &bytes)
+        case .bounds(let bounds): bounds.encode(into: &bytes)
         }
     }
 
@@ -47,6 +51,7 @@ enum TopologySection: Hashable, Sendable {
             self = .featureLevel(level)
         case 2: self = .users(try UserRecords(from: &reader))
         case 3: self = .linearizable(try Linearizable(from: &reader))
+        case 4: self = .bounds(try [SizeBound](from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -79,8 +84,9 @@ extension Topology {
     /// The sections that this topology's feature level has, ascending by tag.
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
+        let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
-            + (linearizable.isUsed ? [.linearizable(linearizable)] : [])
+            + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds
     }
 
     mutating func set(_ sections: [TopologySection]) {
@@ -89,6 +95,7 @@ extension Topology {
             case .featureLevel(let level): featureLevel = max(featureLevel, level)
             case .users(let records): users = records
             case .linearizable(let keys): linearizable = keys
+            case .bounds(let bounds): usedBounds = bounds
             }
         }
     }

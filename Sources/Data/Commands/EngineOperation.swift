@@ -12,6 +12,8 @@ public enum EngineOperation: Sendable, Equatable {
     /// For `WATCH`: a number that changes with every write to the key.
     case version
     case idleTime
+    /// Deletes a key of a cache, if it still has this fingerprint.
+    case evict(version: UInt64)
     /// `FENCE`: the key's fencing token, if it has this value.
     indirect case fencingToken(ifEqual: [UInt8]?)
     /// The commands between `MULTI` and `EXEC`.
@@ -19,6 +21,16 @@ public enum EngineOperation: Sendable, Equatable {
     case step(TransactionStep)
     /// A forwarded `OptimisticRead`.
     indirect case optimisticRead(Operation, OptimisticRead.Start)
+}
+
+extension Operation {
+    /// Only a key's home runs it. It is never forwarded, and so is not in the command table.
+    public static func evict(version: UInt64) -> Operation {
+        let body = KeyOperation(
+            engine: .evict(version: version), .readModifyWrite, workload: .constant,
+            traits: .noAccess)
+        return .command(ParsedCommand("martlet.evict", [[], []], keyIndex: 1, body))
+    }
 }
 
 extension KeyOperation {

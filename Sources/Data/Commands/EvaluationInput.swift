@@ -130,7 +130,8 @@ public struct EvaluationInput: Sendable {
             object.payloadSize > sizeMax
         else { return }
         // Cells that several nodes have incremented are much larger than what they show.
-        if count >= object.cellCount / 64, count <= sizeMax / 24, let contents,
+        if count >= object.cellCount / 64, size <= Object.payloadSizeMax, count <= sizeMax / 24,
+            let contents,
             min(count, object.cellCount) * (contents.size / object.cellCount + 24) <= sizeMax
         {
             return
@@ -147,12 +148,26 @@ public struct EvaluationInput: Sendable {
         throw .replyTooLarge(sizeMax: replySizeMax)
     }
 
+    /// Rejects a command that would copy more elements than one peer frame carries.
+    ///
+    /// - Parameter count: nil for all.
+    func checkCopy(elements count: Int? = nil) throws(CommandFailure) {
+        guard let cells = typed?.object.cellCount, exists, size > Object.payloadSizeMax,
+            count.map({ $0 * (size / max(1, cells)) > Object.payloadSizeMax }) ?? true
+        else { return }
+        throw CommandFailure(
+            "ERR the command would copy more than \(Object.payloadSizeMax) bytes: process the "
+                + "collection in parts")
+    }
+
     func makeReplyBudget() -> ReplyBudget { ReplyBudget(sizeMax: replySizeMax) }
 
     /// Rejects a write that would take a collection beyond its bounds. Removals always pass.
     @inline(never)
     func checkBounds(ofCollectionAfter mutation: Mutation, sizeMax: Int) throws(CommandFailure) {
         let object = typed?.object ?? Object()
+        var sizeMax = sizeMax
+        if case .replace = mutation { sizeMax = min(sizeMax, Object.payloadSizeMax) }
         if object.wouldExceed(sizeMax, after: mutation, nowMs: nowMs) {
             throw .collectionTooLarge(sizeMax: sizeMax)
         }

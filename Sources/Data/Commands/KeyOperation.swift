@@ -38,6 +38,8 @@ struct KeyOperation: Sendable {
     let traits: Traits
     let evaluate: Evaluator
     var engineOperation: EngineOperation?
+    /// Nil unless a large reply can be streamed.
+    var elements: Selector?
     /// The quorums and the timeout among the command's own options.
     var consistency: ConsistencyOverride?
 

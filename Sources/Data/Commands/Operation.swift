@@ -157,7 +157,10 @@ public enum Operation: Sendable, Equatable {
                 let outcome = try command.body.evaluate(input)
                 if let mutation = outcome.mutation, mutation.writesCollection {
                     let isUndo = command.body.traits.contains(.undoesRemoval)
-                    let sizeMax = isUndo ? Object.payloadSizeMax : input.collectionSizeMax
+                    let sizeMax =
+                        isUndo
+                        ? max(Object.payloadSizeMax, 2 * input.collectionSizeMax)
+                        : input.collectionSizeMax
                     try input.checkBounds(ofCollectionAfter: mutation, sizeMax: sizeMax)
                 }
                 return outcome

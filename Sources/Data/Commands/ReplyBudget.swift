@@ -39,7 +39,7 @@ public struct ReplyBudget: Sendable {
 }
 
 extension CommandFailure {
-    static func replyTooLarge(sizeMax: Int) -> CommandFailure {
+    public static func replyTooLarge(sizeMax: Int) -> CommandFailure {
         CommandFailure("ERR reply exceeds maximum allowed size (\(sizeMax) bytes)")
     }
 }

@@ -27,10 +27,11 @@ public struct JobPage: Sendable {
     static let bucketCount = 64
 
     public let positions: ClosedRange<Position>
-    /// In the order of their positions.
+    /// In the order of their positions, and then those of `disputed`.
     private(set) var rows: [Row] = []
     /// The first position that was not read; nil if all were.
     private(set) var next: Position?
+    private(set) var disputed: Set<ObjectKey> = []
     /// Some records cannot be decoded.
     public private(set) var isDamaged = false
     public private(set) var recordCount = 0
@@ -76,6 +77,18 @@ public struct JobPage: Sendable {
                 key: key, facts: facts, fingerprint: object.lastingFingerprint,
                 object: isKept ? object : nil))
         return true
+    }
+
+    /// Call it last, with the keys that had writes in this node's logs before it read the page.
+    /// Such a write may be acknowledged although no follower has applied it, so the key is made to
+    /// differ from every replica's, and is read through its leader.
+    public mutating func dispute(_ keys: [ObjectKey]) {
+        disputed = Set(
+            keys.filter { key in spec.selects(key) && next.map { key.position < $0 } ?? true })
+        guard !disputed.isEmpty else { return }
+        rows =
+            rows.filter { !disputed.contains($0.key) }
+            + disputed.sorted { $0.position < $1.position }.map { Row(key: $0, facts: .unknown) }
     }
 
     /// The positions that were read.

@@ -105,9 +105,12 @@ final class PageRun {
     private func resolve(_ page: JobPage) {
         let differing = differences.filter { $0.difference.buckets != 0 }
             .map { ($0.difference, holding.share(readAt: $0.node)) }
-        guard !differing.isEmpty else { return select(page, disputed: [], found: []) }
+        guard !differing.isEmpty || !page.disputed.isEmpty else {
+            return select(page, disputed: [], found: [])
+        }
         compute {
-            Set(differing.flatMap { $0.disputed(with: page, share: $1) }).sorted(by: Self.inOrder)
+            page.disputed.union(differing.flatMap { $0.disputed(with: page, share: $1) }).sorted(
+                by: Self.inOrder)
         } then: { [self] disputed in
             if disputed.count > Self.disputedMax,
                 case let end = disputed[Self.disputedMax].position, end > disputed[0].position

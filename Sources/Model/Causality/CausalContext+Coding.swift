@@ -8,6 +8,9 @@ public import MartletEssentials
 //     varint   number of exceptions
 //       u64    actor                                       } per exception,
 //       varint counter, at least 2 past the actor's entry  } ascending
+//
+// From feature level 4 on, an exception with a counter above 2^62 is a floor of retired actors.
+// Only the context of a key that has held a collection has one.
 
 extension CausalContext {
     /// More actors than this are refused on decoding: far past what pruning leaves.
@@ -57,8 +60,13 @@ extension CausalContext {
             let isThere = place < entries.count && entries[place].actor == actor
             let reached = isThere ? entries[place].counter : 0
             guard dot.counter > reached, dot.counter - reached >= 2,
-                dot.counter <= Self.counterDecodedMax, last.map({ $0 < dot }) ?? true
+                dot.counter < 2 * Self.floorBase, last.map({ $0 < dot }) ?? true
             else { throw .invalid("causal context exception") }
+            guard
+                !dot.isFloor
+                    || last?.actor.node != actor.node && actor.node != Actor.log.node
+                        && !entries.contains(where: { dot.retires($0.actor) })
+            else { throw .invalid("floor of a causal context") }
             appendException(dot, past: reached)
             last = dot
         }

@@ -8,6 +8,7 @@ public import MartletEssentials
 ///
 /// Invariant: `entries` is sorted by actor, one entry an actor, every counter at least 1.
 /// Invariant: `exceptions` is sorted, and each lies at least two past its actor's counter.
+/// Invariant: a retired actor has neither an entry nor an exception, apart from its floor.
 public struct CausalContext: Hashable, Sendable {
     public struct Prefix: Hashable, Sendable {
         public var actor: Actor
@@ -59,7 +60,8 @@ public struct CausalContext: Hashable, Sendable {
 
     /// How many events it contains: more than any context that it includes, but for itself.
     public var eventCount: UInt64 {
-        entries.reduce(UInt64(exceptions.count)) { $0 &+ $1.counter }
+        let beyond = exceptions.reduce(0) { $0 &+ ($1.isFloor ? $1.counter - Self.floorBase : 1) }
+        return entries.reduce(beyond) { $0 &+ $1.counter }
     }
 
     /// The number of actors this context speaks of; bounded by `prune`.
@@ -74,7 +76,9 @@ public struct CausalContext: Hashable, Sendable {
     /// The greatest counter seen of `actor`, gaps or not.
     public func highestCounter(of actor: Actor) -> UInt64 {
         var highest = counter(of: actor)
-        for dot in exceptions where dot.actor == actor { highest = max(highest, dot.counter) }
+        for dot in exceptions where dot.actor == actor || dot.retires(actor) {
+            highest = max(highest, dot.counter)
+        }
         return highest
     }
 
@@ -83,7 +87,7 @@ public struct CausalContext: Hashable, Sendable {
             if dot.counter <= entry.counter { return true }
             break
         }
-        return !exceptions.isEmpty && exceptions.contains(dot)
+        return !exceptions.isEmpty && exceptions.contains { $0.includes(dot) }
     }
 
     /// The latest actor of `node` in here, by epoch.
@@ -110,6 +114,7 @@ public struct CausalContext: Hashable, Sendable {
 
     public mutating func insert(_ dot: Dot) {
         guard !contains(dot) else { return }
+        if dot.isFloor { removeActors(upTo: dot.actor) }
         if counter(of: dot.actor) + 1 == dot.counter {
             setCounter(dot.counter, of: dot.actor)
             absorbExceptions()
@@ -121,7 +126,7 @@ public struct CausalContext: Hashable, Sendable {
 
     /// Inserts `dot` and all earlier dots of its actor.
     public mutating func insert(through dot: Dot) {
-        guard counter(of: dot.actor) < dot.counter else { return }
+        guard counter(of: dot.actor) < dot.counter, !isRetired(dot.actor) else { return }
         setCounter(dot.counter, of: dot.actor)
         absorbExceptions()
     }
@@ -133,7 +138,7 @@ public struct CausalContext: Hashable, Sendable {
             return
         }
         for entry in other.entries where counter(of: entry.actor) < entry.counter {
-            setCounter(entry.counter, of: entry.actor)
+            if !isRetired(entry.actor) { setCounter(entry.counter, of: entry.actor) }
         }
         if !exceptions.isEmpty || !other.exceptions.isEmpty {
             exceptions = exceptions.filter { counter(of: $0.actor) < $0.counter }
@@ -154,7 +159,7 @@ public struct CausalContext: Hashable, Sendable {
     /// Whether every dot of `other` is in here.
     public func includes(_ other: CausalContext) -> Bool {
         for entry in other.entries where counter(of: entry.actor) < entry.counter {
-            guard includesBeyondPrefix(entry) else { return false }
+            guard isRetired(entry.actor) || includesBeyondPrefix(entry) else { return false }
         }
         return other.exceptions.allSatisfy { contains($0) }
     }
@@ -195,7 +200,9 @@ public struct CausalContext: Hashable, Sendable {
         let later = kept.filter {
             $0.actor == dot.actor && $0.counter > dot.counter && contains($0)
         }
-        exceptions.removeAll { $0.actor == dot.actor && $0.counter >= dot.counter }
+        exceptions.removeAll {
+            $0.actor == dot.actor && $0.counter >= dot.counter || $0.retires(dot.actor)
+        }
         if counter(of: dot.actor) >= dot.counter {
             if dot.counter > 1 {
                 setCounter(dot.counter - 1, of: dot.actor)

@@ -33,8 +33,10 @@ extension [CounterMark] {
             let actor = Actor(rawValue: try reader.readLittleEndian())
             let counter = try reader.readVarint()
             while place < context.entries.count, context.entries[place].actor < actor { place += 1 }
-            guard place < context.entries.count, context.entries[place].actor == actor,
-                counter > 0, counter <= context.entries[place].counter,
+            let isSeen =
+                place < context.entries.count && context.entries[place].actor == actor
+                && counter <= context.entries[place].counter
+            guard isSeen || context.isRetired(actor), counter > 0,
                 last.map({ $0.actor < actor }) ?? true
             else { throw .invalid("mark of a counter") }
             let total = try Amount(kind: try reader.readByte(), from: &reader)

@@ -9,7 +9,7 @@ internal import MartletEssentials
 
 extension Object {
     /// Bytes of values in one object that frames between nodes, hints and batches carry, with all
-    /// that goes with them. No replica joins more.
+    /// that goes with them. Only a paged collection can be larger.
     public static let payloadSizeMax = 384 << 20
 
     /// What is too much for a client's write to leave behind.
@@ -39,11 +39,19 @@ extension Object {
     }
 
     /// Whether what comes of a join with `other` can be stored, sent and read again.
-    public func canJoin(_ other: Object) -> Bool {
-        let payload = payloadSize + other.payloadSize
-        if payload <= Self.payloadSizeMax, context.isDecodable(with: other.context) { return true }
+    ///
+    /// - Parameter isPaged: whether cells are stored and moved as pages, and so do not count.
+    public func canJoin(_ other: Object, isPaged: Bool = false) -> Bool {
+        func size(of object: Object) -> Int {
+            object.payloadSize - (isPaged ? object.collections?.payloadSize ?? 0 : 0)
+        }
+        if size(of: self) + size(of: other) <= Self.payloadSizeMax,
+            context.isDecodable(with: other.context)
+        {
+            return true
+        }
         var joined = self
         _ = joined.merge(other)
-        return joined.payloadSize <= Self.payloadSizeMax && joined.context.isDecodable
+        return size(of: joined) <= Self.payloadSizeMax && joined.context.isDecodable
     }
 }

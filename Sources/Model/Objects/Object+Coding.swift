@@ -55,19 +55,30 @@ extension Object {
     /// Beside the kinds of an entry.
     private static let liftFlag: UInt8 = 0x80
 
+    /// What is sent for a corrupt object. Every decoder rejects it, whereas no bytes mean "absent".
+    public static let invalidRecord: [UInt8] = [0]
+
     /// The whole object.
-    public func encoded() -> [UInt8] { encoded(outlining: nil) }
+    public func encoded() -> [UInt8] {
+        let bytes = encoded(outlining: nil)
+        return isCorrupt ? Self.invalidRecord : bytes
+    }
+
+    /// The whole object if a frame can carry it, or else the outline.
+    public func encodedForPeer() -> [UInt8] {
+        isPaged && payloadSize > Self.payloadSizeMax ? outline() : encoded()
+    }
 
     /// The head without the cells of its collections, but with their totals.
     ///
     /// - Parameter generation: names the cell records that go with it.
-    public func outline(generation: UInt64 = 0) -> [UInt8] {
+    public func outline(generation: UInt64 = 0, deltaCount: Int? = nil) -> [UInt8] {
         invariant(collections != nil, "only a collection has an outline")
-        return encoded(outlining: generation)
+        return encoded(outlining: generation, deltaCount: deltaCount)
     }
 
     @inline(__always)
-    private func encoded(outlining generation: UInt64?) -> [UInt8] {
+    private func encoded(outlining generation: UInt64?, deltaCount: Int? = nil) -> [UInt8] {
         var bytes: [UInt8] = []
         let size = collections == nil ? payloadSize : generation == nil ? 64 + memorySize : 96
         bytes.reserveCapacity(40 + 32 * entries.count + 18 * context.actorCount + size)
@@ -81,7 +92,7 @@ extension Object {
         bytes.appendVarint(UInt64(entries.count))
         entries.forEach { Self.encode($0, into: &bytes) }
         if version > Self.formatVersionWithoutCounters { covered.encode(into: &bytes) }
-        collections?.encode(into: &bytes, outlining: generation)
+        collections?.encode(into: &bytes, outlining: generation, deltaCount: deltaCount)
         bytes.appendChecksum()
         return bytes
     }

@@ -13,7 +13,8 @@ extension Object {
         for _ in 0..<2 { _ = try reader.readByte() }
         let context = try CausalContext(from: &reader)
         let count = try reader.readCount()
-        guard context.actorCount <= actorsMax, count <= entriesMax,
+        // This cluster's nodes may yet use the epochs that another has retired.
+        guard context.actorCount <= actorsMax, !context.hasRetiredActors, count <= entriesMax,
             CausalContext().hasRoom(for: context)
         else { return nil }
         try self.init(decoding: bytes)
@@ -51,7 +52,7 @@ extension Object {
     /// The same string without what is left of collections that it replaced, so that its record
     /// needs no feature level. Nil if there is nothing to leave out, or a collection is shown.
     public var withoutReplacedCollections: Object? {
-        guard collections != nil, shownIndex == nil else { return nil }
+        guard collections != nil, shownIndex == nil, !context.hasRetiredActors else { return nil }
         var result = self
         result.collections = nil
         return result

@@ -13,7 +13,7 @@ public enum Family: UInt32, CaseIterable, Sendable {
     /// What other nodes have missed: written while they are away, and removed when they are back.
     /// Apart from the objects, so that this churn does not make their reads slower.
     case hints = 2
-    /// What this node's trees have become, in its order.
+    /// What this node's trees have become, in its order. Also the eviction indexes.
     case trees = 3
 
     /// In RocksDB.

@@ -27,6 +27,10 @@ public import MartletPlacement
 //            varint  when it was kept, in ms since 1970: for people, nothing goes by it
 //            …    the object (Object+Coding)
 //
+// From feature level 4 on, a hint may hold an `ObjectPatch`. Its key then ends with two more u64
+// (big endian): the number of events in its context, so that a key's patches sort causally, and its
+// fingerprint.
+//
 // Target first, since what happens to many hints at once happens to those of one target: they are
 // delivered in the order of positions, and those of a partition that are past a bound are one
 // range, as are those of a node that has left. A read of one key asks for it under each target
@@ -126,6 +130,16 @@ public enum HintRecord {
         return bytes
     }
 
+    /// The key of a hint that holds a patch.
+    public static func key(
+        _ target: NodeNumber, _ key: ObjectKey, events: UInt64, fingerprint: UInt64
+    ) -> [UInt8] {
+        var bytes = self.key(target, key)
+        bytes.appendBigEndian(events)
+        bytes.appendBigEndian(fingerprint)
+        return bytes
+    }
+
     /// The keys of all hints for `target` at positions in `range`: start and end.
     public static func range(
         _ target: NodeNumber, _ range: ClosedRange<Position>
@@ -147,7 +161,7 @@ public enum HintRecord {
         try reader.skip(2)
         let position = Position(rawValue: try reader.readBigEndian())
         let key = try reader.readSized()
-        try reader.finish()
+        if reader.remaining != 16 { try reader.finish() }
         return ObjectKey(position: position, bytes: key)
     }
 

@@ -8,7 +8,8 @@ public import MartletPlacement
 //     …    key
 //     u8   kind: 0 head (context, deadlines, and a string's value), 1 cell
 //     u64  in a cell: the generation that its head names (big endian)
-//     …    in a cell: its type and name (see CellRecords in Objects)
+//     …    in a cell: its type and name, or the number of a page (see CellRecords and
+//          PagedCollection in Objects)
 //
 // Position first makes a slot, a partition at any Q, a tree segment and a transfer each one
 // contiguous range: see docs/internals/formats.md.

@@ -26,6 +26,9 @@ public protocol AdminBackend: Sendable {
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
         atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport
+    /// Makes `change` first, unless the update would then be refused.
+    func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)
+        -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
         -> KeyspaceReport

@@ -3,8 +3,11 @@ internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSettings
 
 extension AdminRouter {
+    private static let fieldNames = "n, r, w, pr, pw, dw, mode, atomicity, size_max or evict"
+
     func answerKeyspaces(
         _ request: HTTPRequest, _ method: String
     ) throws(AdminError) -> HTTPResponse {
@@ -22,8 +25,15 @@ extension AdminRouter {
             return .json(report.json)
         }
         let (quorums, n, mode, atomicity) = try policy(in: request.body)
-        let report = try backend.setKeyspace(
+        let change = TopologyChange.setKeyspace(
             prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity)
+        let report =
+            if let update = try bound(of: .keyspace(prefix), in: request.body) {
+                try setBound(update, after: change)
+            } else {
+                try backend.setKeyspace(
+                    prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity)
+            }
         log.info("keyspace set", ["prefix": prefixText, "quorums": .describing(quorums)])
         if let n {
             let text = n.number.map(String.init) ?? "DEFAULT"
@@ -49,36 +59,87 @@ extension AdminRouter {
         }
         let (quorums, n, mode, atomicity) = try policy(in: body)
         guard quorums == Quorums(), n == nil, atomicity == nil,
-            mode == .default || mode == .mode(.linearizable)
+            mode == nil || mode == .default || mode == .mode(.linearizable)
         else {
-            throw .refused("a database takes only mode=linearizable or mode=DEFAULT")
+            throw .refused(
+                "a database takes only mode=linearizable, mode=DEFAULT, size-max and evict")
         }
-        let report = try backend.setDatabase(database, isLinearizable: mode != .default)
-        let text = mode?.mode?.rawValue ?? "DEFAULT"
+        let report =
+            if let update = try bound(of: .database(database), in: body) {
+                try setBound(
+                    update,
+                    after: mode.map { .setDatabase(database, isLinearizable: $0 != .default) })
+            } else {
+                try backend.setDatabase(database, isLinearizable: mode != .default)
+            }
+        guard let mode else { return .json(report.json) }
+        let text = mode.mode?.rawValue ?? "DEFAULT"
         log.info(
             "database mode changed", ["database": .integer(database.index), "mode": .text(text)])
         return .json(report.json)
+    }
+
+    private func setBound(_ update: SizeBound.Update, after change: TopologyChange?)
+        throws(AdminError)
+        -> KeyspaceReport
+    {
+        let report = try backend.setBound(update, after: change)
+        let prefix = String(decoding: update.scope.prefix, as: UTF8.self)
+        log.info(
+            "size bound changed",
+            [
+                "scope": .text(update.scope.database.map { "database \($0)" } ?? prefix),
+                "bytes": .text(update.sizeMax.map { "\($0)" } ?? "unchanged"),
+                "evict": .text(update.evicts.map { $0 ? "lru" : "none" } ?? "unchanged"),
+            ])
+        return report
+    }
+
+    private func fields(in body: [UInt8]) throws(AdminError) -> [JSON.Member] {
+        do throws(JSON.ParsingError) {
+            return try JSON(parsing: body).members
+        } catch {
+            throw .refused("the body is not valid JSON: \(error)")
+        }
+    }
+
+    /// Reads `{"size_max": "10gb", "evict": "lru"}`; nil if the body has neither.
+    private func bound(of scope: SizeBound.Scope, in body: [UInt8]) throws(AdminError)
+        -> SizeBound.Update?
+    {
+        var update = SizeBound.Update(scope)
+        for member in try fields(in: body) {
+            let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
+            switch (member.name, text.lowercased()) {
+            case ("evict", "lru"): update.evicts = true
+            case ("evict", "none"), ("evict", "default"): update.evicts = false
+            case ("evict", _): throw .refused("'evict' must be lru or none")
+            case ("size_max", "none"), ("size_max", "default"): update.sizeMax = 0
+            case ("size_max", let size):
+                guard let bytes = Int(byteSize: size, in: SizeBound.sizeRange) else {
+                    throw .refused("'size-max' must be a size from 1 to 1024tb, or none")
+                }
+                update.sizeMax = bytes
+            default: break
+            }
+        }
+        return update == SizeBound.Update(scope) ? nil : update
     }
 
     /// Reads `{"n": 2, "r": 1, "w": "QUORUM", "mode": "available"}`.
     private func policy(in body: [UInt8]) throws(AdminError) -> (
         Quorums, Keyspace.Replicas?, Keyspace.Mode?, Keyspace.Atomicity?
     ) {
-        let members: [JSON.Member]
-        do throws(JSON.ParsingError) {
-            members = try JSON(parsing: body).members
-        } catch {
-            throw .refused("the body is not valid JSON: \(error)")
-        }
+        let members = try fields(in: body)
         guard !members.isEmpty else {
             throw .refused(
-                "the body must set at least one of n, r, w, pr, pw, dw, mode or atomicity")
+                "the body must set at least one of \(Self.fieldNames)")
         }
         var quorums = Quorums()
         var n: Keyspace.Replicas?
         var mode: Keyspace.Mode?
         var atomicity: Keyspace.Atomicity?
-        for member in members {
+        for member in members where member.name != "size_max" && member.name != "evict" {
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
             guard member.name != "n" else {
                 n = try replicas(text)
@@ -94,7 +155,7 @@ extension AdminRouter {
             }
             guard let name = Quorums.Name.allCases.first(where: { $0.text == member.name }) else {
                 throw .refused(
-                    "unknown field '\(member.name)': use n, r, w, pr, pw, dw, mode or atomicity")
+                    "unknown field '\(member.name)': use \(Self.fieldNames)")
             }
             guard let quorum = Quorum(Array(text.utf8)) else {
                 throw .refused("'\(member.name)': \(Quorum.expectation)")

@@ -20,6 +20,7 @@ public struct KeyspaceReport: Sendable {
     public var linearizableDatabases: [Database] = []
     /// Nil unless keys are entering or leaving `linearizable` mode.
     public var modeChange: Linearizable.Stage?
+    public var bounds: [BoundReport] = []
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -36,7 +37,7 @@ public struct KeyspaceReport: Sendable {
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
     ///                     "mode", "atomicity"}],
-    ///      "moving", "linearizable_databases", "mode_change"}
+    ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`]}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
@@ -55,6 +56,7 @@ public struct KeyspaceReport: Sendable {
             "moving": .bool(isMoving),
             "linearizable_databases": .array(linearizableDatabases.map { .integer($0.index) }),
             "mode_change": modeChange.map { .string($0.name) } ?? .null,
+            "bounds": .array(bounds.map(\.json)),
         ]
     }
 

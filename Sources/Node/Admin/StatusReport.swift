@@ -116,6 +116,7 @@ public struct StatusReport: Sendable {
     public var doubts: [String]
     /// How many there are.
     public var keyspaces: Int
+    public var bounds: [BoundReport] = []
     /// Whether partitions go to other members.
     public var isMoving: Bool
     /// The state of the plan by which they do: see `PlanReport`.
@@ -186,7 +187,8 @@ public struct StatusReport: Sendable {
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
     ///                   "vnodes_wanted", "first_places", "share", "joining"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
-    ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null}
+    ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null,
+    ///      "bounds": [`BoundReport`]}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -250,6 +252,7 @@ public struct StatusReport: Sendable {
             "views": .array(views.map(\.json)),
             "waits": .array(waits.map(\.json)),
             "load": load.json,
+            "bounds": .array(bounds.map(\.json)),
             "logs": logs?.json ?? nil,
         ]
     }

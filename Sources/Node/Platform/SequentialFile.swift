@@ -8,6 +8,8 @@ public final class SequentialFile {
         case creating
         /// Read, cut, and written on.
         case continuing
+        /// Created, written and read again. Its name is removed at once.
+        case temporary
     }
 
     /// Stands for the standard input or output.
@@ -24,6 +26,7 @@ public final class SequentialFile {
             case .reading: O_RDONLY
             case .creating: O_WRONLY | O_CREAT | O_EXCL
             case .continuing: O_RDWR | O_CREAT | O_APPEND
+            case .temporary: O_RDWR | O_CREAT | O_EXCL | O_APPEND
             }
         let descriptor =
             if path == Self.standardPath {
@@ -34,6 +37,7 @@ public final class SequentialFile {
         guard descriptor >= 0 else { throw .last(operation: "opening", subject: path) }
         self.path = path
         self.descriptor = descriptor
+        if use == .temporary { try FileSystem.removeFile(path) }
     }
 
     deinit { close(descriptor) }
@@ -54,6 +58,13 @@ public final class SequentialFile {
 
     public func write(_ bytes: [UInt8]) throws(PlatformError) {
         try FileSystem.write(bytes, to: descriptor, named: path)
+    }
+
+    /// The next read starts at the beginning.
+    public func rewind() throws(PlatformError) {
+        guard lseek(descriptor, 0, SEEK_SET) == 0 else {
+            throw .last(operation: "rewinding", subject: path)
+        }
     }
 
     public func truncate(to size: Int) throws(PlatformError) {

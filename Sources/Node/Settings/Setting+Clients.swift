@@ -48,14 +48,14 @@ extension Setting {
             It also limits each element of a collection.
             """),
         Setting(
-            .clients, "collection-max", \.collectionBytesMax, ByteSize(1 << 10...320 << 20),
-            default: "320mb", isChangeable: true, agreement: .same,
+            .clients, "collection-max", \.collectionBytesMax, ByteSize(1 << 10...1 << 40),
+            default: "64gb", isChangeable: true, agreement: .same,
             "maximum size of a collection",
             """
             Limits a hash, set, sorted set, list or stream, in which each element counts its length
-            plus about 128 bytes. A collection is held in memory while it is in use, where it takes
-            about half of that, and a new replica receives it in one peer frame, which sets the
-            upper limit.
+            plus about 128 bytes. It guards against runaway growth: a collection need not fit in
+            memory, but each of its replicas is on one node. Until the upgrade to feature level 4
+            is finalized, the limit is at most 320mb.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

@@ -357,3 +357,11 @@ struct RecoveryType: SettingType {
         }
     }
 }
+
+extension Int {
+    /// Parses a size with the units of settings, such as `10gb`.
+    public init?(byteSize text: String, in range: ClosedRange<Int>) {
+        guard let bytes = ByteSize(range).parse(text) else { return nil }
+        self = bytes
+    }
+}

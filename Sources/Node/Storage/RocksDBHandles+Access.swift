@@ -6,11 +6,25 @@ extension RocksDBHandles {
     func read(
         _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool = true
     ) throws(StorageError) -> ReadResult {
+        try unsafe read(
+            key, from: family, mayBlock: mayBlock, fillsCache: fillsCache, snapshot: nil)
+    }
+
+    func read(
+        _ key: [UInt8], from family: Family, mayBlock: Bool, fillsCache: Bool = true,
+        snapshot: OpaquePointer?
+    ) throws(StorageError) -> ReadResult {
         Self.stopCounting()
         if mayBlock { martlet_point_read_begin() }
         let readsFiles = mayBlock || martlet_nowait_begin()
-        let options =
+        var options =
             unsafe readsFiles ? (fillsCache ? readFromAll : readWithoutCaching) : readFromMemory
+        if unsafe snapshot != nil {
+            unsafe options = rocksdb_readoptions_create()
+            unsafe rocksdb_readoptions_set_snapshot(options, snapshot)
+            if !readsFiles { unsafe rocksdb_readoptions_set_read_tier(options, 1) }
+        }
+        defer { if unsafe snapshot != nil { unsafe rocksdb_readoptions_destroy(options) } }
         var status: StatusPointer = nil
         // Pinned: the value is copied once, from the block or memtable into the array.
         let slice = unsafe key.withUnsafeBytes { key in

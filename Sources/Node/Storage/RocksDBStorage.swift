@@ -42,6 +42,7 @@ public final class RocksDBStorage: StorageEngine {
     let isBesideDamage = Atomic(false)
     let mark: LogMark
     private let isClosed = Atomic(false)
+    private let closing = Mutex(())
     private let space: Mutex<SpaceFloor>
     private let spaceStateNow = Atomic<UInt8>(SpaceState.ample.rawValue)
     /// Whether a write was refused because a flush or compaction had found no space, and none was
@@ -174,7 +175,9 @@ public final class RocksDBStorage: StorageEngine {
     }
 
     public func close() {
-        let wasClosed = isClosed.exchange(true, ordering: .acquiringAndReleasing)
+        let wasClosed = closing.withLock { _ in
+            isClosed.exchange(true, ordering: .acquiringAndReleasing)
+        }
         guard !wasClosed else { return }
         handles.close()
         unsafe martlet_files_forget_masks(options.directory)
@@ -185,12 +188,19 @@ public final class RocksDBStorage: StorageEngine {
     /// refuses it.
     public func closeInOrder() throws(StorageError) {
         try sync()
-        let wasClosed = isClosed.exchange(true, ordering: .acquiringAndReleasing)
+        let wasClosed = closing.withLock { _ in
+            isClosed.exchange(true, ordering: .acquiringAndReleasing)
+        }
         guard !wasClosed else { return }
         handles.close()
         unsafe martlet_files_forget_masks(options.directory)
         try mark.note(isInOrder: true)
         mark.release()
+    }
+
+    /// Runs `body` unless the database is closed, and keeps it open meanwhile.
+    func whileOpen(_ body: () -> Void) {
+        closing.withLock { _ in if !isClosed.load(ordering: .relaxed) { body() } }
     }
 
     /// A use after `close` would be a use after free.

@@ -1,145 +1,203 @@
 internal import MartletClient
 internal import MartletEssentials
 internal import MartletObjects
+internal import MartletPlatform
+internal import MartletRDB
 
 /// Writes a collection that is too large for one `RESTORE`.
 ///
-/// The first command replaces the key, and the last sets its TTL. A later command cannot always be
-/// repeated by itself, so after a failure all of them are sent again from the first.
+/// The first command replaces the key, and the last sets its TTL. If a command fails that cannot be
+/// repeated by itself, all of them are sent again from the first.
 struct CollectionParts {
     typealias Words = [[UInt8]]
 
     /// Of the elements in one command, so that it does not hold a node's loop for long.
     private static let partSizeMax = 512 << 10
-    /// What an element adds to a command beside its bytes, at most.
-    private static let elementOverhead = 64
+    /// Counted for each element beside its bytes, which allows about a thousand in a command.
+    private static let elementOverhead = 512
     /// Commands on one key run one after the other, and a pipeline must finish within the timeout.
     private static let pipelineCountMax = 200
-    private static let pipelineSizeMax = 4 << 20
 
+    private let value: SpooledValue
+    private let last: Value
     private let key: [UInt8]
-    private let partSizeMax: Int
-    private var commands: [Words] = []
-    /// The command that counts the elements, and what it must reply in the end.
-    private var check = (name: "", count: 0)
     private let deadlineMs: UInt64?
+    private let shiftsFieldExpiry: Bool
+    private let partSizeMax: Int
+    /// A stream's groups, and the IDs that are pending in them although the entries were deleted.
+    private var groups: [StreamValue.Group] = []
+    private var deletedIDs: Set<StreamID> = []
     /// Whether a stream has entries with a repeated ID, which `XADD` cannot write.
     private var dropsEntries = false
 
     /// Nil if the value is a string, or if it or one of its elements is too large for the cluster.
-    init?(_ value: Value, key: [UInt8], deadlineMs: UInt64?, limits: ServerLimits) {
-        guard value.storedSize <= limits.collectionSizeMax else { return nil }
-        self.key = key
-        self.deadlineMs = deadlineMs
+    ///
+    /// - Parameter shiftsFieldExpiry: see `DeferredExpiry`.
+    init?(
+        _ value: SpooledValue, key: [UInt8], deadlineMs: UInt64?, shiftsFieldExpiry: Bool = false,
+        limits: ServerLimits
+    ) async throws {
+        guard let last = value.last else { return nil }
+        if case .string = last { return nil }
+        (self.value, self.last, self.key) = (value, last, key)
+        (self.deadlineMs, self.shiftsFieldExpiry) = (deadlineMs, shiftsFieldExpiry)
         partSizeMax = min(Self.partSizeMax, limits.commandSizeMax / 2)
-        commands = [["DEL".storedBytes, key]]
-        switch value {
-        case .string: return nil
-        case .list(let elements): add("RPUSH", elements.lazy.map { [$0] }, countedBy: "LLEN")
-        case .set(let members): add("SADD", members.lazy.map { [$0] }, countedBy: "SCARD")
-        case .sortedSet(let members):
-            add("ZADD", members.lazy.map { [$0.score.storedBytes, $0.member] }, countedBy: "ZCARD")
-        case .hash(let fields): add(fields)
-        case .stream(let stream): add(stream)
+        if case .stream(let stream) = last { groups = stream.groups }
+        deletedIDs = Set(groups.lazy.flatMap(\.pending).map(\.id))
+        let accepts = { limits.accepts(.init(arguments: $0, keys: [key])) }
+        var (storedSize, fits) = (0, true)
+        try await value.forEachPart { part, _ in
+            storedSize += part.storedSize
+            fits = fits && commands(adding: part).allSatisfy(accepts)
+            guard case .stream(let stream) = part else { return }
+            deletedIDs.subtract(stream.entries.lazy.map(\.id))
+            dropsEntries = dropsEntries || part.length < stream.entries.count
         }
-        guard commands.allSatisfy({ limits.accepts(.init(arguments: $0, keys: [key])) }) else {
-            return nil
-        }
+        guard fits, storedSize <= limits.collectionSizeMax, accepts(replacement) else { return nil }
     }
 
     /// Whether the parts of two attempts would add up, instead of overwriting each other.
-    private var appends: Bool { check.name == "LLEN" || check.name == "XLEN" }
+    private var appends: Bool { if case .list = last { true } else { last.isStream } }
 
-    func write(with client: Martlet, _ omissions: inout Omissions) async throws {
-        try await client.insist(replacing: appends ? [key] : []) {
-            var (pipeline, size) = (Pipeline(), 0)
-            for (index, words) in commands.enumerated() {
-                try pipeline.command(words: words, on: Key(key))
-                size += words.reduce(0) { $0 + $1.count }
-                let isFull = pipeline.count >= Self.pipelineCountMax || size >= Self.pipelineSizeMax
-                guard isFull || index == 0 || index == commands.count - 1 else { continue }
-                try Self.check(try await client.execute(pipeline))
-                (pipeline, size) = (Pipeline(), 0)
+    func write(with client: Martlet, _ progress: inout Progress) async throws {
+        do {
+            try await client.insist(replacing: appends ? [key] : []) {
+                try await send([replacement], with: client)
+                try await value.forEachPart { part, index in
+                    try await send(commands(adding: part), with: client)
+                    progress.printIfDue(
+                        ", and part \(index + 1) of \(value.outline.partCount) of a collection")
+                }
+                try await finishStream(with: client)
+                try await verify(with: client)
+                guard let deadlineMs else { return }
+                try await send([words("PEXPIREAT", Self.text(deadlineMs))], with: client)
             }
-            try await verify(with: client)
-            guard let deadlineMs else { return }
-            _ = try await client.command("PEXPIREAT", Key(key), Self.text(deadlineMs))
+        } catch let error as ClientError {
+            throw Failure.failed("'\(Key(key))' may be incomplete: \(error)")
         }
-        if dropsEntries { omissions.note("entries that repeat an ID in a large stream", name: key) }
+        guard dropsEntries else { return }
+        progress.omissions.note("entries that repeat an ID in a large stream", name: key)
     }
 
-    /// The first error decides: those after it may be its consequences.
-    private static func check(_ responses: [Response]) throws {
-        for case .error(let error) in responses { throw error }
+    /// Only small commands are pipelined.
+    private func send(_ commands: some Sequence<Words>, with client: Martlet) async throws {
+        var (batch, size) = ([Words](), 0)
+        for words in commands {
+            batch.append(words)
+            size += words.reduce(0) { $0 + $1.count + Self.elementOverhead }
+            guard batch.count >= Self.pipelineCountMax || size >= partSizeMax / 2 else { continue }
+            try await send(pipeline: batch[...], with: client)
+            (batch, size) = ([], 0)
+        }
+        if !batch.isEmpty { try await send(pipeline: batch[...], with: client) }
     }
 
-    /// A command of an earlier attempt may have arrived late.
+    /// Retries from the first command that failed, unless that could repeat or reorder elements.
+    private func send(pipeline commands: ArraySlice<Words>, with client: Martlet) async throws {
+        var rest = commands
+        let failure: ClientError? = try await client.insist {
+            var pipeline = Pipeline()
+            for words in rest { try pipeline.command(words: words, on: Key(key)) }
+            let results: ArraySlice<ClientError?>
+            do {
+                results = try await client.execute(pipeline).map(\.error).drop { $0 == nil }
+            } catch let error as ClientError {
+                results = rest.map { _ in error }[...]
+            }
+            let errors = results.compactMap { $0 }
+            guard let error = errors.first(where: { $0.outcome == .unknown }) ?? errors.first
+            else { return nil }
+            guard !appends || results.allSatisfy({ $0?.outcome == .notDone }) else { return error }
+            rest = rest.suffix(results.count)
+            throw error
+        }
+        if let failure { throw failure }
+    }
+
+    /// A command of an earlier attempt may have arrived late. Fields that expire are not counted.
     private func verify(with client: Martlet) async throws {
-        guard !check.name.isEmpty else { return }
-        let count = try await client.command(check.name, Key(key), isRead: true)
-        guard count != .integer(Int64(check.count)) else { return }
+        guard !value.outline.hasFieldExpiry else { return }
+        let length = try await client.insist {
+            try await client.command(last.lengthCommand, Key(key), isRead: true).number
+        }
+        guard length != value.length else { return }
         throw ClientError(
-            .init(rawValue: "TRYAGAIN"), "'\(Key(key))' was changed during its import", .unknown)
+            .init(rawValue: "TRYAGAIN"),
+            "it has \(length) elements instead of \(value.length): was it changed meanwhile?",
+            .unknown)
     }
+
+    // MARK: Commands
 
     private static func text(_ number: UInt64) -> [UInt8] {
         [UInt8](decimal: Int64(clamping: number))
     }
 
-    private mutating func add(_ name: String, _ elements: some Collection<Words>, countedBy: String)
-    {
-        check = (countedBy, elements.count)
-        var size = partSizeMax
+    private func words(_ name: String, _ arguments: any StoredValue...) -> Words {
+        [name.storedBytes, key] + arguments.map(\.storedBytes)
+    }
+
+    /// `XCLAIM` cannot make a deleted entry pending, so those are restored with the groups.
+    private var replacement: Words {
+        guard last.isStream else { return words("DEL") }
+        let groups = groups.map {
+            StreamValue.Group(
+                $0.state, consumers: $0.consumers,
+                pending: $0.pending.filter { deletedIDs.contains($0.id) })
+        }
+        return Value.stream(StreamValue(groups: groups)).command(writing: key, deadlineMs: nil)
+    }
+
+    private func commands(adding part: Value) -> [Words] {
+        switch part {
+        case .string: return []
+        case .list(let elements): return commands("RPUSH", elements.lazy.map { [$0] })
+        case .set(let members): return commands("SADD", members.lazy.map { [$0] })
+        case .sortedSet(let members):
+            return commands("ZADD", members.lazy.map { [$0.score.storedBytes, $0.member] })
+        case .hash(let fields):
+            let expiries = fields.compactMap { field in
+                field.deadlineMs.map {
+                    let time = Self.text(shiftsFieldExpiry ? DeferredExpiry.shifted($0) : $0)
+                    return words("HPEXPIREAT", time, "FIELDS", 1, field.name)
+                }
+            }
+            return commands("HSET", fields.lazy.map { [$0.name, $0.value] }) + expiries
+        case .stream(let stream):
+            return stream.distinctEntries.map { words("XADD", "\($0.id)") + $0.fields }
+        }
+    }
+
+    private func commands(_ name: String, _ elements: some Sequence<Words>) -> [Words] {
+        var (commands, size) = ([Words](), partSizeMax)
         for element in elements {
             let added = element.reduce(Self.elementOverhead) { $0 + $1.count }
             if size + added > partSizeMax {
-                commands.append([name.storedBytes, key])
+                commands.append(words(name))
                 size = 0
             }
             commands[commands.count - 1] += element
             size += added
         }
+        return commands
     }
 
-    private mutating func add(_ fields: [HashField]) {
-        // It is not counted, because fields may expire meanwhile; `HSET` can be repeated anyway.
-        add("HSET", fields.lazy.map { [$0.name, $0.value] }, countedBy: "")
-        for field in fields {
-            guard let deadlineMs = field.deadlineMs else { continue }
-            add(["HPEXPIREAT", key, Self.text(deadlineMs), "FIELDS", 1, field.name])
-        }
-    }
-
-    private mutating func add(_ words: [any StoredValue]) {
-        commands.append(words.map(\.storedBytes))
-    }
-
-    /// `XCLAIM` cannot make a deleted entry pending, so those are restored with the groups.
-    private mutating func add(_ stream: StreamValue) {
-        let ids = Set(stream.entries.map(\.id))
-        var groups = stream.groups
-        for index in groups.indices { groups[index].pending.removeAll { ids.contains($0.id) } }
-        commands = [
-            Value.stream(StreamValue(groups: groups)).command(writing: key, deadlineMs: nil)
-        ]
-        for (index, entry) in stream.entries.enumerated()
-        where index == 0 || stream.entries[index - 1].id != entry.id {
-            commands.append(["XADD".storedBytes, key, "\(entry.id)".storedBytes] + entry.fields)
-        }
-        (check, dropsEntries) = (("XLEN", ids.count), ids.count < stream.entries.count)
+    private func finishStream(with client: Martlet) async throws {
+        guard case .stream(let stream) = last else { return }
         let metadata = stream.metadata
-        add([
-            "XSETID", key, "\(metadata.lastID)", "ENTRIESADDED", "\(metadata.entriesAdded)",
-            "MAXDELETEDID", "\(min(metadata.maxDeletedID, metadata.lastID))",
-        ])
-        for group in stream.groups {
-            for entry in group.pending where ids.contains(entry.id) {
-                add([
-                    "XCLAIM", key, group.state.name, entry.consumer, 0, "\(entry.id)", "TIME",
-                    Self.text(entry.deliveredMs), "RETRYCOUNT", Self.text(entry.deliveryCount),
-                    "FORCE", "JUSTID",
-                ])
+        let setID = words(
+            "XSETID", "\(metadata.lastID)", "ENTRIESADDED", "\(metadata.entriesAdded)",
+            "MAXDELETEDID", "\(min(metadata.maxDeletedID, metadata.lastID))")
+        try await send([setID], with: client)
+        for group in groups {
+            let claims = group.pending.lazy.filter { !deletedIDs.contains($0.id) }.map {
+                words(
+                    "XCLAIM", group.state.name, $0.consumer, 0, "\($0.id)", "TIME",
+                    Self.text($0.deliveredMs), "RETRYCOUNT", Self.text($0.deliveryCount), "FORCE",
+                    "JUSTID")
             }
+            try await send(claims, with: client)
         }
     }
 }

@@ -10,9 +10,18 @@ struct DatabaseReader: Sendable {
     private static let pageBytes: Int64 = 8 << 20
     private static let pagesAheadMax = 6
 
+    /// The keys of one `SCAN` reply.
+    private struct Page {
+        var keys: [DumpedKey] = []
+        var unreadGroups: [[Key]] = []
+        /// Too large for `DEXPORT`.
+        var large: [Key] = []
+    }
+
     let client: Martlet
     let database: Int
     let pattern: String
+    let wholeSizeMax: Int
 
     func hasKeys() async throws -> Bool {
         var cursor = Self.firstCursor
@@ -28,8 +37,11 @@ struct DatabaseReader: Sendable {
     /// at once, so all nodes work while the file is written.
     ///
     /// - Parameter take: also gets the cursor after the keys, unless more keys precede that.
-    func readAll(from start: [UInt8], _ take: ([DumpedKey], [UInt8]?) throws -> Void) async throws {
-        var ahead: [(read: Task<([DumpedKey], rest: [[Key]]), any Error>, next: [UInt8])] = []
+    func readAll(
+        from start: [UInt8], _ take: ([DumpedKey], [UInt8]?) throws -> Void,
+        takeLarge: (LargeKey) async throws -> Void
+    ) async throws {
+        var ahead: [(read: Task<Page, any Error>, next: [UInt8])] = []
         defer { for page in ahead { page.read.cancel() } }
         var (cursor, failure): ([UInt8]?, (any Error)?) = (start, nil)
         while cursor != nil || !ahead.isEmpty {
@@ -45,80 +57,99 @@ struct DatabaseReader: Sendable {
                 if cursor != nil, ahead.count < Self.pagesAheadMax { continue }
             }
             guard !ahead.isEmpty else { break }
-            let page = ahead.removeFirst()
-            var (keys, rest) = try await page.read.value
-            while !rest.isEmpty {
-                try take(keys, nil)
-                keys = try await read(rest.removeFirst())
+            let (read, next) = ahead.removeFirst()
+            var page = try await read.value
+            while !page.unreadGroups.isEmpty {
+                try take(page.keys, nil)
+                try await readNextGroup(of: &page)
             }
-            try take(keys, page.next)
+            for name in page.large {
+                do {
+                    if let key = try await CollectionReader(client: client, key: name).read() {
+                        try await takeLarge(key)
+                    } else if let key = try await readWhole(name) {
+                        try take([key], nil)
+                    }
+                } catch let error as ClientError {
+                    throw Failure.failed("'\(name)' cannot be read: \(error)")
+                }
+            }
+            try take(page.keys, next)
         }
         if let failure { throw failure }
     }
 
     /// Further groups are read in turn, which bounds the memory.
-    private func readFirstGroup(of names: [Key]) async throws -> ([DumpedKey], rest: [[Key]]) {
-        let groups = try await divide(names)
-        return (try await read(groups[0]), Array(groups.dropFirst()))
+    private func readFirstGroup(of names: [Key]) async throws -> Page {
+        var page = try await divide(names)
+        try await readNextGroup(of: &page)
+        return page
     }
 
     private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
         // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
-        let (next, names) = try await client.insist {
+        let response = try await client.insist {
             try await client.command(
                 "SCAN", cursor, "COUNT", Self.pageKeys, "MATCH", pattern, isRead: true)
-        }.headAndList()
-        return (next, names.map { Key($0) })
+        }
+        return try (response.item(0).bytes, response.item(1).list.map { Key(try $0.bytes) })
     }
 
-    /// One group at least.
-    private func divide(_ names: [Key]) async throws -> [[Key]] {
+    /// One group at least. The first, which is read ahead, has no key above `pageBytes`.
+    private func divide(_ names: [Key]) async throws -> Page {
         var pipeline = Pipeline()
         for name in names {
             try pipeline.command(words: ["MEMORY", "USAGE", name], on: name, isRead: true)
         }
-        var groups: [[Key]] = [[]]
+        var page = Page(unreadGroups: [[]])
         var bytes: Int64 = 0
         for (name, response) in zip(names, try await client.insist(on: pipeline)) {
-            if bytes >= Self.pageBytes {
-                groups.append([])
+            let size = response == .null ? 0 : try response.number
+            guard size <= wholeSizeMax else {
+                page.large.append(name)
+                continue
+            }
+            if max(bytes, size) >= Self.pageBytes {
+                page.unreadGroups.append([])
                 bytes = 0
             }
-            groups[groups.count - 1].append(name)
-            if case .integer(let size) = response { bytes += min(size, Self.pageBytes) }
+            page.unreadGroups[page.unreadGroups.count - 1].append(name)
+            bytes += min(size, Self.pageBytes)
         }
-        return groups
+        return page
     }
 
-    /// Without those that have gone meanwhile.
-    private func read(_ names: [Key]) async throws -> [DumpedKey] {
+    /// Replaces the page's keys. Those that the node's reply limit rejects are added to `large`.
+    private func readNextGroup(of page: inout Page) async throws {
+        let names = page.unreadGroups.removeFirst()
         var pipeline = Pipeline()
         for name in names {
             try pipeline.command(words: ["DEXPORT", name], on: name, isRead: true)
         }
-        return try zip(names, try await client.insist(on: pipeline)).compactMap { name, response in
-            guard response != .null else { return nil }
-            guard case .bytes(let record) = response,
-                let key = try? DumpedKey(name: name.bytes, record: record, database: database)
-            else {
-                throw Failure.failed("'\(name)' cannot be read: does the node run a later release?")
+        page.keys = []
+        let responses = try await client.insist(on: pipeline, tolerating: .invalid)
+        for (name, response) in zip(names, responses) {
+            if response.error != nil {
+                page.large.append(name)
+            } else if let key = try decode(response, of: name) {
+                page.keys.append(key)
             }
-            return key
         }
     }
-}
 
-extension Response {
-    /// What `SCAN` answers.
-    fileprivate func headAndList() throws -> ([UInt8], [[UInt8]]) {
-        let strange = Failure.failed("unexpected reply: is the server a Martlet node?")
-        guard case .bytes(let head) = items?.first, let list = items?.last?.items else {
-            throw strange
+    private func readWhole(_ name: Key) async throws -> DumpedKey? {
+        try await client.insist {
+            try decode(await client.command("DEXPORT", name, on: name, isRead: true), of: name)
         }
-        let values = try list.map { item in
-            guard case .bytes(let value) = item else { throw strange }
-            return value
+    }
+
+    /// Nil if the key was removed meanwhile.
+    private func decode(_ response: Response, of name: Key) throws -> DumpedKey? {
+        guard response != .null else { return nil }
+        guard let key = try? DumpedKey(name: name.bytes, record: response.bytes, database: database)
+        else {
+            throw Failure.failed("'\(name)' cannot be read: does the node run a later release?")
         }
-        return (head, values)
+        return key
     }
 }

@@ -12,8 +12,7 @@ struct DeferredExpiry {
     /// commands accept.
     private static let shiftMs: UInt64 = 20_000_000_000_000
     private static let keysPerBatch = 500
-    /// These are read whole.
-    private static let hashesPerBatch = 32
+    private static let hashesInFlightMax = 32
 
     /// The keys that may have a shifted expiry time, and those that may have fields with one.
     private var keys: Set<[UInt8]> = []
@@ -21,7 +20,7 @@ struct DeferredExpiry {
 
     var isEmpty: Bool { keys.isEmpty && hashes.isEmpty }
 
-    fileprivate static func shifted(_ deadlineMs: UInt64) -> UInt64 {
+    static func shifted(_ deadlineMs: UInt64) -> UInt64 {
         min(max(deadlineMs, 1), UInt64(Int64.max) - shiftMs) + shiftMs
     }
 
@@ -35,6 +34,8 @@ struct DeferredExpiry {
         if other.keys.contains(source) { keys.insert(key) }
         if other.hashes.contains(source) { hashes.insert(key) }
     }
+
+    mutating func noteShiftedFields(of key: [UInt8]) { hashes.insert(key) }
 
     mutating func shiftFields(of value: Value, key: [UInt8]) -> Value {
         guard value.hasFieldExpiry, case .hash(var fields) = value else { return value }
@@ -90,43 +91,45 @@ struct DeferredExpiry {
 
     /// Sets the real expiry times, which removes what has expired.
     func finish(with client: Martlet) async throws {
-        try await Self.update(keys, reading: "PEXPIRETIME", Self.keysPerBatch, client) {
-            key, response in
-            guard case .integer(let time) = response, time > Self.shiftMs else { return [] }
-            return [["PEXPIREAT", key, String(UInt64(time) - Self.shiftMs)]]
-        }
-        try await Self.update(hashes, reading: "DUMP", Self.hashesPerBatch, client) {
-            key, response in
-            guard case .bytes(let payload) = response,
-                case .hash(let fields) = try DumpPayload.decode(payload, sizeMax: .max)
-            else { return [] }
-            let shifted = fields.filter { $0.deadlineMs ?? 0 > Self.shiftMs }
-            return shifted.map { field in
-                let time = String((field.deadlineMs ?? 0) - Self.shiftMs)
-                return ["HPEXPIREAT", key, time, "FIELDS", "1", field.name]
+        var rest = keys.map { Key($0) }[...]
+        while case let batch = rest.prefix(Self.keysPerBatch), !batch.isEmpty {
+            rest = rest.dropFirst(batch.count)
+            var (reads, updates) = (Pipeline(), Pipeline())
+            for key in batch {
+                try reads.command(words: ["PEXPIRETIME", key], on: key, isRead: true)
             }
+            for (key, response) in zip(batch, try await client.insist(on: reads)) {
+                guard case let time = try response.unsigned, time > Self.shiftMs else { continue }
+                try updates.command(
+                    words: ["PEXPIREAT", key, String(time - Self.shiftMs)], on: key)
+            }
+            _ = try await client.insist(on: updates)
+        }
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            for (index, key) in hashes.enumerated() {
+                if index >= Self.hashesInFlightMax { try await group.next() }
+                group.addTask { try await Self.finishFields(of: Key(key), with: client) }
+            }
+            try await group.waitForAll()
         }
     }
 
-    /// Reads each key with `read`, and sends the commands that `writes` makes of the response.
-    private static func update(
-        _ keys: Set<[UInt8]>, reading read: String, _ batchCount: Int, _ client: Martlet,
-        writes: (Key, Response) throws -> [[any StoredValue]]
-    ) async throws {
-        var rest = keys.map { Key($0) }[...]
-        while case let batch = rest.prefix(batchCount), !batch.isEmpty {
-            rest = rest.dropFirst(batchCount)
-            var (reads, updates) = (Pipeline(), Pipeline())
-            for key in batch { try reads.command(words: [read, key], on: key, isRead: true) }
-            for (key, response) in zip(batch, try await client.insist(on: reads)) {
-                for words in try writes(key, response) {
-                    try updates.command(words: words, on: key)
-                    guard updates.count >= keysPerBatch else { continue }
-                    _ = try await client.insist(on: updates)
-                    updates = Pipeline()
+    private static func finishFields(of key: Key, with client: Martlet) async throws {
+        do {
+            try await CollectionReader(client: client, key: key).scanFields { fields in
+                var updates = Pipeline()
+                for field in fields {
+                    guard let time = field.deadlineMs, time > shiftMs else { continue }
+                    try updates.command(
+                        words: [
+                            "HPEXPIREAT", key, String(time - shiftMs), "FIELDS", 1, field.name,
+                        ],
+                        on: key)
                 }
+                _ = try await client.insist(on: updates)
             }
-            _ = try await client.insist(on: updates)
+        } catch let error as ClientError where error.code.rawValue == "WRONGTYPE" {
+            // A later command has replaced the hash.
         }
     }
 }

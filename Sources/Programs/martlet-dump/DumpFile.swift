@@ -2,6 +2,7 @@ internal import MartletEssentials
 internal import MartletHashing
 internal import MartletObjects
 internal import MartletPlatform
+internal import MartletRDB
 
 // The format of a dump. On disk. Never reorder or reuse.
 //
@@ -10,6 +11,11 @@ internal import MartletPlatform
 //     body: whether it is the last (1), in version 3 the database (1) and whether the dump is
 //         limited to it (1), id of the cluster, pattern, cursor, then keys up to its end
 //     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
+//     or a part of a collection, alone in its page: name, an empty record, index and number of
+//         parts, expiry time or 0 (varints), whether the key changed (1), a `DUMP` payload
+//
+// A key that was left out has one part with an empty payload. A resumed export may abandon a key's
+// parts, and repeat them from the first. Releases that know no parts reject the empty record.
 //
 // Version 2 is written for dumps of database 0 alone, so that earlier releases can read them.
 //
@@ -18,6 +24,16 @@ internal import MartletPlatform
 // Texts and values stand behind their sizes (varint).
 
 struct DumpedKey {
+    struct Part {
+        let index: Int
+        let count: Int
+        let hasChanged: Bool
+
+        var isLast: Bool { index == count - 1 }
+    }
+
+    /// Nil for a whole key. A part has neither record nor context.
+    private(set) var part: Part?
     let name: [UInt8]
     let record: [UInt8]
     // The rest is derived from the record.
@@ -39,6 +55,12 @@ struct DumpedKey {
         // As it was when it was read, which was before its deadline.
         siblings = object.siblings(nowMs: 0)
         collection = siblings.isEmpty ? object.view(nowMs: 0)?.value : nil
+    }
+
+    init(name: [UInt8], part: Part, deadlineMs: UInt64, elements: Value?) {
+        (self.name, self.deadlineMs, collection) = (name, deadlineMs, elements)
+        (record, context, siblings) = ([], [], [])
+        self.part = part
     }
 
     var valueSize: Int { collection?.size ?? siblings.reduce(0) { $0 + $1.count } }
@@ -71,25 +93,43 @@ extension DumpPage {
         for key in keys {
             bytes.appendSized(key.name)
             bytes.appendSized(key.record)
+            guard let part = key.part else { continue }
+            bytes.appendVarint(UInt64(part.index))
+            bytes.appendVarint(UInt64(part.count))
+            bytes.appendVarint(key.deadlineMs)
+            bytes.append(part.hasChanged ? 1 : 0)
+            bytes.appendSized(key.collection.map(DumpPayload.encode) ?? [])
         }
         return bytes
     }
 
-    fileprivate init(body: [UInt8], hasDatabases: Bool) throws(DecodingError) {
+    fileprivate init(body: [UInt8], hasDatabases: Bool) throws {
         var reader = ByteReader(body)
         isLast = try reader.readByte() == 1
         if hasDatabases {
             database = Int(try reader.readByte())
             isOnlyDatabase = try reader.readByte() == 1
         }
-        guard database < Databases.countMax else { throw .invalid("database") }
+        guard database < Databases.countMax else { throw DecodingError.invalid("database") }
         cluster = try reader.readSized(max: body.count)
         pattern = try reader.readSized(max: body.count)
         cursor = try reader.readSized(max: body.count)
         while !reader.isAtEnd {
             let name = try reader.readSized(max: body.count)
             let record = try reader.readSized(max: body.count)
-            keys.append(try DumpedKey(name: name, record: record, database: database))
+            guard record.isEmpty else {
+                keys.append(try DumpedKey(name: name, record: record, database: database))
+                continue
+            }
+            let (index, count) = (try reader.readVarint(), try reader.readVarint())
+            let deadlineMs = try reader.readVarint()
+            let part = DumpedKey.Part(
+                index: Int(clamping: index), count: Int(clamping: count),
+                hasChanged: try reader.readByte() == 1)
+            let payload = try reader.readSized(max: body.count)
+            let elements = payload.isEmpty ? nil : try DumpPayload.decode(payload, sizeMax: .max)
+            guard keys.isEmpty, reader.isAtEnd else { throw DecodingError.invalid("part") }
+            keys = [DumpedKey(name: name, part: part, deadlineMs: deadlineMs, elements: elements)]
         }
     }
 }

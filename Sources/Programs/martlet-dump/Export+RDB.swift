@@ -15,6 +15,19 @@ extension Export {
                 try await reader.readAll(from: DatabaseReader.firstCursor) { keys, _ in
                     for key in keys { append(key, to: &writer, version, &progress) }
                     try file.write(writer.take())
+                } takeLarge: { key in
+                    let value = key.value
+                    if key.hasChanged {
+                        progress.omissions.noteChange(of: key.name, isLeftOut: value.last == nil)
+                    }
+                    try await value.forEachPart { part, index in
+                        warnOfListpacks(in: part, of: key.name)
+                        writer.append(
+                            key: key.name, part: part, at: index, of: value.outline,
+                            deadlineMs: key.deadlineMs)
+                        try file.write(writer.take())
+                    }
+                    if value.last != nil { note(value, of: key.name, version, &progress) }
                 }
             }
             try file.write(writer.finish())
@@ -35,17 +48,26 @@ extension Export {
         if key.siblings.contains(where: { $0 != key.siblings[0] }) {
             progress.omissions.note("siblings other than the one that GET returns", name: key.name)
         }
-        if value.hasFieldExpiry, !version.hasFieldExpiry {
-            progress.omissions.note("hash field expiries (see --rdb-version)", name: key.name)
-        }
-        if options.listpacks == nil, ListpackFormat.matters(for: value) {
-            CommandLineTool.write(
-                "martlet-dump: warning: the stream '\(key.name.percentEncoded)' in this file would "
-                    + "crash Redis 8.8 and Valkey 9.1: export for them with '--listpacks new'\n",
-                to: .error)
-        }
+        warnOfListpacks(in: value, of: key.name)
         writer.append(
             key: key.name, value: value, deadlineMs: key.deadlineMs > 0 ? key.deadlineMs : nil)
+        note(SpooledValue(value), of: key.name, version, &progress)
+    }
+
+    private func note(
+        _ value: SpooledValue, of key: [UInt8], _ version: RDBVersion, _ progress: inout Progress
+    ) {
+        if value.outline.hasFieldExpiry, !version.hasFieldExpiry {
+            progress.omissions.note("hash field expiries (see --rdb-version)", name: key)
+        }
         progress.note(.key(valueSize: value.size))
+    }
+
+    private func warnOfListpacks(in value: Value, of key: [UInt8]) {
+        guard options.listpacks == nil, ListpackFormat.matters(for: value) else { return }
+        CommandLineTool.write(
+            "martlet-dump: warning: the stream '\(key.percentEncoded)' in this file would "
+                + "crash Redis 8.8 and Valkey 9.1: export for them with '--listpacks new'\n",
+            to: .error)
     }
 }

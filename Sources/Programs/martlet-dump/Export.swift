@@ -1,5 +1,7 @@
 internal import MartletClient
+internal import MartletObjects
 internal import MartletPlatform
+internal import MartletRDB
 
 /// Writes the keys of a cluster to a dump, one database after the other.
 struct Export {
@@ -40,8 +42,29 @@ struct Export {
                 }
                 try file.append(page)
                 progress.note(page)
+            } takeLarge: { key in
+                try await append(key, like: page, to: &file, &progress)
             }
         }
+    }
+
+    private func append(
+        _ key: LargeKey, like model: DumpPage, to file: inout DumpFile, _ progress: inout Progress
+    ) async throws {
+        func append(_ elements: Value?, at index: Int) throws {
+            let part = DumpedKey.Part(
+                index: index, count: max(key.value.outline.partCount, 1), hasChanged: key.hasChanged
+            )
+            var page = model
+            page.keys = [
+                DumpedKey(
+                    name: key.name, part: part, deadlineMs: key.deadlineMs ?? 0, elements: elements)
+            ]
+            try file.append(page)
+            progress.note(page)
+        }
+        guard key.value.last != nil else { return try append(nil, at: 0) }
+        try await key.value.forEachPart { try append($0, at: $1) }
     }
 
     /// Reads the pages that an interrupted run has written, and leaves the last one in `page`.
@@ -71,7 +94,7 @@ struct Export {
     private func reader(of database: Int) throws -> DatabaseReader {
         DatabaseReader(
             client: try databases.client(of: database), database: database,
-            pattern: options.pattern)
+            pattern: options.pattern, wholeSizeMax: options.wholeSizeMax)
     }
 
     /// For the chosen database, or else for database 0 and all others that have keys. Ascending.

@@ -1,6 +1,7 @@
 internal import MartletClient
 internal import MartletObjects
 internal import MartletPlatform
+internal import MartletRDB
 
 /// Makes keys what they are in a dump: under their own dots where the cluster finds that safe, so
 /// that contexts from before cover them, and else by new writes. A page may be written twice.
@@ -8,6 +9,8 @@ struct Import {
     let configuration: Martlet.Configuration
     let options: Options
     private var isWriting = false
+    /// The parts of the current key that have been read.
+    private var parts = SpooledValue()
     /// What to do after a failure.
     private var advice = ""
 
@@ -81,13 +84,17 @@ struct Import {
             let client = try databases.client(of: database)
             let place = "\(databases.clusterID) \(file.digest)" + options.selection
             if mark == nil {
-                isWriting = true
-                let (unfit, same) = try await offer(page.keys, to: client, limits)
-                let rest = try await writeLarge(unfit, to: client, limits, &progress.omissions)
-                try await write(rest, to: client)
-                isWriting = false
-                progress.note(newContexts: unfit.count + same)
-                progress.note(page)
+                if let key = page.keys.first, let part = key.part {
+                    try await add(part, of: key, to: client, limits, &progress)
+                    guard part.isLast else { continue }
+                } else {
+                    isWriting = true
+                    let (unfit, same) = try await offer(page.keys, to: client, limits)
+                    try await write(writeLarge(unfit, to: client, limits, &progress), to: client)
+                    isWriting = false
+                    progress.note(newContexts: unfit.count + same)
+                    progress.note(page)
+                }
                 // Where nothing can be written beside the dump, `--resume` begins anew.
                 if let markPath { try? FileSystem.writeAtomically(place.storedBytes, to: markPath) }
             } else {
@@ -97,6 +104,27 @@ struct Import {
         }
         guard mark == nil else { throw Self.foreignMark }
         if let markPath { try? FileSystem.removeFile(markPath) }
+    }
+
+    /// Writes the key once its last part has been read.
+    private mutating func add(
+        _ part: DumpedKey.Part, of key: DumpedKey, to client: Martlet, _ limits: ServerLimits,
+        _ progress: inout Progress
+    ) async throws {
+        if part.index == 0 { parts = SpooledValue() }
+        guard part.index == parts.outline.partCount else {
+            throw Failure.failed("the dump lacks a part of '\(Key(key.name))'")
+        }
+        guard let elements = key.collection else {
+            return progress.omissions.noteChange(of: key.name, isLeftOut: true)
+        }
+        try parts.append(elements)
+        guard part.isLast else { return }
+        try await write(parts, as: key, to: client, limits, &progress)
+        if part.hasChanged { progress.omissions.noteChange(of: key.name, isLeftOut: false) }
+        progress.note(newContexts: 1)
+        progress.note(.key(valueSize: parts.size))
+        parts = SpooledValue()
     }
 
     /// Returns the keys that have yet to be written, and how many were the same under other dots.
@@ -127,7 +155,7 @@ struct Import {
     /// Writes the collections that do not fit one command, and returns the other keys.
     private func writeLarge(
         _ keys: [DumpedKey], to client: Martlet, _ limits: ServerLimits,
-        _ omissions: inout Omissions
+        _ progress: inout Progress
     ) async throws -> [DumpedKey] {
         var rest: [DumpedKey] = []
         for key in keys {
@@ -140,17 +168,24 @@ struct Import {
                 rest.append(key)
                 continue
             }
-            guard
-                let parts = CollectionParts(
-                    value, key: key.name, deadlineMs: deadlineMs, limits: limits)
-            else {
-                throw Failure.failed(
-                    "'\(Key(key.name))' counts \(value.storedSize) bytes, and it or one of its "
-                        + "elements is too large: see 'collection-max' and 'value-max'")
-            }
-            try await parts.write(with: client, &omissions)
+            try await write(SpooledValue(value), as: key, to: client, limits, &progress)
         }
         return rest
+    }
+
+    private func write(
+        _ value: SpooledValue, as key: DumpedKey, to client: Martlet, _ limits: ServerLimits,
+        _ progress: inout Progress
+    ) async throws {
+        let parts = try await CollectionParts(
+            value, key: key.name, deadlineMs: key.deadlineMs > 0 ? key.deadlineMs : nil,
+            limits: limits)
+        guard let parts else {
+            throw Failure.failed(
+                "'\(Key(key.name))' has \(value.size) bytes in \(value.length) elements, and it or "
+                    + "one of them is too large: see 'collection-max' and 'value-max'")
+        }
+        try await parts.write(with: client, &progress)
     }
 
     private func write(_ keys: [DumpedKey], to client: Martlet) async throws {
@@ -158,9 +193,7 @@ struct Import {
             let pipeline = try writes(of: keys)
             let streams = keys.filter { $0.collection?.isStream == true }.map(\.name)
             try await client.insist(replacing: streams) {
-                let errors = try await client.execute(pipeline).compactMap { response in
-                    if case .error(let error) = response { error } else { ClientError?.none }
-                }
+                let errors = try await client.execute(pipeline).compactMap(\.error)
                 if let error = errors.first(where: { $0.outcome == .unknown }) ?? errors.first {
                     throw error
                 }

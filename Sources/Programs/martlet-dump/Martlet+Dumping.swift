@@ -39,10 +39,12 @@ extension Martlet {
     }
 
     /// Sends commands that do no harm when they are repeated, until all of them succeed in one go.
-    func insist(on pipeline: Pipeline) async throws -> [Response] {
+    func insist(on pipeline: Pipeline, tolerating code: ClientError.Code? = nil) async throws
+        -> [Response]
+    {
         try await insist {
             let responses = try await execute(pipeline)
-            for case .error(let error) in responses { throw error }
+            for case .error(let error) in responses where error.code != code { throw error }
             return responses
         }
     }

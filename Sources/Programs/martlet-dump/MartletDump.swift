@@ -87,12 +87,18 @@ extension DumpedKey {
             "deadline_ms": deadlineMs > 0 ? .exact(deadlineMs) : .null,
             "siblings": Self.json(siblings), "type": .string(typeName), "elements": elements,
             "database": .integer(database),
+            "part": part.map {
+                [
+                    "index": .integer($0.index), "count": .integer($0.count),
+                    "changed": .bool($0.hasChanged),
+                ]
+            } ?? .null,
         ]
     }
 
     private var typeName: String {
         switch collection {
-        case nil, .string: "string"
+        case nil, .string: part == nil ? "string" : "list"
         case .hash: "hash"
         case .set: "set"
         case .sortedSet: "zset"

@@ -27,6 +27,10 @@ struct Options {
         module types, is named and counted. An AOF replaces every key that it names, and is always
         replayed from its start.
 
+        A large collection is moved in parts, through a temporary file in TMPDIR (default
+        /var/tmp), and 'list' prints a line per part. If it is written to during its export, it is
+        named and the exit status is 3: a list is left out, and other types may lack those writes.
+
         'import-users' reads an ACL file of Redis or Valkey, and replaces the users that it names.
         If a line is invalid, it names all such lines and changes nothing.
 
@@ -43,6 +47,8 @@ struct Options {
                             12 (Redis 7.4 and later) or 80 (Valkey 9)
           --listpacks FORM  'new' for an RDB file that Redis 8.8 or Valkey 9.1 will load, or 'old'
                             (the default). Without it, the streams that depend on it are named
+          --whole-max BYTES export a collection in parts if its MEMORY USAGE is larger
+                            (default 33554432)
           --database N      export or import only this database (default: all)
           --into N          import the keys of --database into this one instead
           --resume          continue an interrupted run; an import saves its progress
@@ -70,6 +76,7 @@ struct Options {
     private(set) var database: Int?
     /// Where `database` is imported to; nil for the one with its number.
     private var destination: Int?
+    private(set) var wholeSizeMax = 32 << 20
     private(set) var resumes = false
     private(set) var wantsJSON = false
     private(set) var tls = ToolTLSOptions()
@@ -104,7 +111,7 @@ struct Options {
             case "--node", "--match":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 if word == "--node" { nodes.append(value) } else { pattern = value }
-            case "--format", "--rdb-version", "--listpacks", "--database", "--into":
+            case "--format", "--rdb-version", "--listpacks", "--database", "--into", "--whole-max":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 formatOptions[word] = value
             case _ where word.hasPrefix("--"):
@@ -157,6 +164,13 @@ struct Options {
     private mutating func parseFormat(_ values: [String: String]) throws(Failure) {
         if values["--format"] != nil, action != .export {
             throw .usage("'--format' requires 'export': the format of an input is detected")
+        }
+        if let text = values["--whole-max"] {
+            guard let size = UInt32(text), action == .export else {
+                throw .usage(
+                    "'--whole-max' needs a number of bytes below 4 GiB, and requires 'export'")
+            }
+            wholeSizeMax = Int(size)
         }
         if let text = values["--listpacks"] {
             listpacks = ListpackFormat(rawValue: text)

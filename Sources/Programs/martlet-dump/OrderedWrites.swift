@@ -75,7 +75,7 @@ struct OrderedWrites {
         pending = []
         var delayed: (keys: Set<[UInt8]>, error: ClientError?) = ([], nil)
         for (write, response) in results {
-            let error: ClientError? = if case .error(let error) = response { error } else { nil }
+            let error = response.error
             if let error, error.isRetryable || areIdempotent && error.outcome == .unknown {
                 if write.isStream, error.outcome == .unknown {
                     try await client.readAllReplicas(of: write.keys)

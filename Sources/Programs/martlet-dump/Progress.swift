@@ -44,8 +44,16 @@ struct Progress {
     mutating func note(newContexts count: Int) { newContexts = (newContexts ?? 0) + count }
 
     mutating func note(_ page: DumpPage) {
-        keys += page.keys.count
-        for key in page.keys { bytes += key.valueSize }
+        for key in page.keys {
+            bytes += key.valueSize
+            if let part = key.part {
+                guard part.isLast else { continue }
+                let isLeftOut = key.collection == nil
+                if part.hasChanged { omissions.noteChange(of: key.name, isLeftOut: isLeftOut) }
+                if isLeftOut { continue }
+            }
+            keys += 1
+        }
         printIfDue()
     }
 
@@ -58,11 +66,11 @@ struct Progress {
         printIfDue()
     }
 
-    private mutating func printIfDue() {
+    mutating func printIfDue(_ detail: String = "") {
         let nowNs = SystemClock.monotonicNs()
         guard nowNs >= saidNs + Self.pauseNs else { return }
         saidNs = nowNs
         let share = percent.map { " (\($0)%)" } ?? ""
-        CommandLineTool.write("\(text) so far\(share)\n", to: .error)
+        CommandLineTool.write("\(text) so far\(share)\(detail)\n", to: .error)
     }
 }

@@ -8,13 +8,15 @@ internal import MartletRDB
 /// Each file is an optional RDB part followed by any number of commands.
 final class RedisFiles {
     enum Item {
-        case key(RDBKey)
+        /// With the parts that precede the key's contents, if it is large.
+        case key(RDBKey, SpooledValue)
         case command(AOFCommand)
         /// What cannot be imported, and is not a key.
         case unsupported(kind: String, name: [UInt8])
     }
 
     private static let chunkSize = 64 << 10
+    private static let partSize = 16 << 20
     private static let manifestSuffix = ".manifest"
     private static let manifestSizeMax = 1 << 20
     /// `redis-cli --rdb -` leaves the replication stream's end marker after the file.
@@ -104,10 +106,12 @@ final class RedisFiles {
             rdb = try RDBReader(&input, valueSizeMax: valueSizeMax)
         }
         if aof == nil {
-            let item = try rdb?.next(from: &input)
+            let parts = SpooledValue()
+            let sink = PartSink(partSize: Self.partSize, take: parts.append)
+            let item = try rdb?.next(from: &input, sink: sink)
             hasAOFBase = hasAOFBase || rdb?.isAOFBase == true
             switch item {
-            case .key(let key): return .key(key)
+            case .key(let key): return .key(key, parts)
             case .unsupported(let kind, let name): return .unsupported(kind: kind, name: name)
             case nil: break
             }

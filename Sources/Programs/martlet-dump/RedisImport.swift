@@ -91,14 +91,15 @@ struct RedisImport {
             count += 1
             progress.percent = survey.map { count * 100 / max($0.itemCount, count) }
             switch item {
-            case .key(let key):
+            case .key(let key, let parts):
                 hasKeys = true
                 guard !isFlushed(key.database) else { continue }
                 guard let database = destination(of: key.database) else {
                     noteOtherDatabase("key in database \(key.database)", key.name, &progress)
                     continue
                 }
-                guard let write = write(for: key, in: database, &progress) else { continue }
+                guard let write = try await write(for: key, after: parts, in: database, &progress)
+                else { continue }
                 guard count > doneCount else {
                     progress.note(write.tally)
                     continue
@@ -128,9 +129,9 @@ struct RedisImport {
 
     // MARK: Keys
 
-    private mutating func write(for key: RDBKey, in database: Int, _ progress: inout Progress)
-        -> KeyWrite?
-    {
+    private mutating func write(
+        for key: RDBKey, after earlier: SpooledValue, in database: Int, _ progress: inout Progress
+    ) async throws -> KeyWrite? {
         let nowMs = isAOF ? 0 : SystemClock.wallMs()
         guard key.deadlineMs ?? .max > nowMs else {
             progress.expiredKeys += 1
@@ -140,6 +141,20 @@ struct RedisImport {
         case .empty: break
         case .tooLarge: progress.omissions.note(Self.tooLarge, name: key.name)
         case .unsupported(let type): progress.omissions.note(type, name: key.name)
+        case .value(let last) where earlier.last != nil:
+            try earlier.append(last)
+            var deadlineMs = key.deadlineMs
+            if isAOF {
+                if earlier.outline.hasFieldExpiry {
+                    expiries[database].noteShiftedFields(of: key.name)
+                }
+                deadlineMs = deadlineMs.map { expiries[database].shift($0, of: key.name) }
+            }
+            let parts = try await CollectionParts(
+                earlier, key: key.name, deadlineMs: deadlineMs, shiftsFieldExpiry: isAOF,
+                limits: limits)
+            if let parts { return .parts(parts, .key(valueSize: earlier.size)) }
+            progress.omissions.note(Self.tooLarge, name: key.name)
         case .value(let whole):
             guard var value = whole.live(nowMs: nowMs) else {
                 progress.expiredKeys += 1
@@ -156,8 +171,8 @@ struct RedisImport {
             if limits.accepts(write), limits.fits(value), limits.unpacks(value) {
                 return .whole(write)
             }
-            let parts = CollectionParts(
-                value, key: key.name, deadlineMs: deadlineMs, limits: limits)
+            let parts = try await CollectionParts(
+                SpooledValue(value), key: key.name, deadlineMs: deadlineMs, limits: limits)
             if let parts { return .parts(parts, write.tally) }
             progress.omissions.note(Self.tooLarge, name: key.name)
         }
@@ -179,7 +194,7 @@ struct RedisImport {
             hasWritten = true
             try await writes.flush(&progress)
             if isAOF { _ = isFirstUse(of: key, in: database) }
-            try await parts.write(with: databases.client(of: database), &progress.omissions)
+            try await parts.write(with: databases.client(of: database), &progress)
             progress.note(tally)
         }
     }

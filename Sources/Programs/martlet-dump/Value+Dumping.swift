@@ -3,6 +3,18 @@ internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRDB
 
+// The client has types of the same names.
+typealias StreamID = MartletObjects.StreamID
+typealias StreamEntry = MartletObjects.StreamEntry
+
+extension StreamValue {
+    /// The first entry with each ID.
+    var distinctEntries: [StreamEntry] {
+        entries.indices.filter { $0 == 0 || entries[$0 - 1].id != entries[$0].id }
+            .map { entries[$0] }
+    }
+}
+
 extension Value {
     /// The bytes of a string, or of all elements.
     var size: Int {
@@ -13,6 +25,28 @@ extension Value {
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count }
         case .stream(let stream):
             stream.entries.reduce(0) { $1.fields.reduce($0) { $0 + $1.count } }
+        }
+    }
+
+    /// What `lengthCommand` replies.
+    var length: Int {
+        switch self {
+        case .string(let bytes): bytes.count
+        case .hash(let fields): fields.count
+        case .set(let elements), .list(let elements): elements.count
+        case .sortedSet(let members): members.count
+        case .stream(let stream): stream.distinctEntries.count
+        }
+    }
+
+    var lengthCommand: String {
+        switch self {
+        case .string: "STRLEN"
+        case .hash: "HLEN"
+        case .set: "SCARD"
+        case .list: "LLEN"
+        case .sortedSet: "ZCARD"
+        case .stream: "XLEN"
         }
     }
 

@@ -20,6 +20,7 @@ private enum Kind {
     static let cellsWanted: UInt8 = 12
     static let log: UInt8 = 13
     static let intent: UInt8 = 14
+    static let bound: UInt8 = 15
     static let epochWanted: UInt8 = 16
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
@@ -78,6 +79,9 @@ extension PeerMessage {
             bytes.appendSized(query)
         case .log(let message):
             bytes.append(Kind.log)
+            message.encode(into: &bytes)
+        case .bound(let message):
+            bytes.append(Kind.bound)
             message.encode(into: &bytes)
         case .wait(let message):
             bytes.append(Kind.wait)
@@ -194,7 +198,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .log, .intent, .cellsWanted, .wrote,
+            .wait, .bound, .log, .intent, .cellsWanted, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -262,6 +266,7 @@ extension PeerMessage {
             let key = try PeerKey(from: &reader)
             self = .cellsWanted(id: id, key: key, query: try reader.readSized())
         case Kind.log: self = .log(try LogMessage(kind: id, from: &reader))
+        case Kind.bound: self = .bound(try BoundMessage(bound: id, from: &reader))
         case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
         case Kind.forward:
             let consistency = try PeerConsistency(from: &reader)

@@ -45,6 +45,8 @@ public enum PeerMessage: Sendable, Equatable {
     case cellsWanted(id: UInt64, key: PeerKey, query: [UInt8])
     /// About a blocked client, in either direction. From feature level 3 on.
     indirect case wait(WaitMessage)
+    /// About a size bound. From feature level 4 on.
+    indirect case bound(BoundMessage)
     /// About a partition's log, in either direction. From feature level 3 on.
     indirect case log(LogMessage)
     /// Coordinate this command; answer `forwarded`.
@@ -80,7 +82,8 @@ public enum PeerMessage: Sendable, Equatable {
             .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .intent, .cellsWanted, .wait, .log, .hintsKept, .epochTold, .executed,
+            .lock, .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hintsKept, .epochTold,
+            .executed,
             .control:
             nil
         }
@@ -96,7 +99,8 @@ public enum PeerMessage: Sendable, Equatable {
             .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _):
             id == 0 ? nil : id
-        case .unlock, .wait, .log, .hintsWanted, .epochWanted, .execute, .wrote, .wroteBeside,
+        case .unlock, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
+            .wroteBeside,
             .handedOver,
             .hintsKept,
             .treeTold,
@@ -112,7 +116,8 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .intent, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree,
+        case .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hint, .handoff, .hintsWanted,
+            .tree,
             .treeTold,
             .epochWanted,
             .execute,
@@ -144,7 +149,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .intent, .cellsWanted, .wait, .log, .hint, .handoff, .hintsWanted, .tree,
+        case .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hint, .handoff, .hintsWanted,
+            .tree,
             .treeTold,
             .epochWanted,
             .execute,

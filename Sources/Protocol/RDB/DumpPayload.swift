@@ -35,10 +35,11 @@ public enum DumpPayload {
     /// A payload that Redis 7.0 and later restore. A hash with field expiries has no such form, and
     /// gets Valkey 9's, so that a server without the feature rejects it rather than losing them.
     public static func encode(_ value: Value) -> [UInt8] {
-        let version: RDBVersion = value.hasFieldExpiry ? .valkey9 : .redis7
-        let type = value.typeCode(in: version)
+        let outline = ValueOutline(value)
+        let version: RDBVersion = outline.hasFieldExpiry ? .valkey9 : .redis7
+        let type = value.typeCode(in: version, partOf: outline)
         var bytes = [type.rawValue]
-        bytes.appendRDB(value, as: type)
+        bytes.appendRDB(value, at: 0, of: outline, as: type)
         appendFooter(version, to: &bytes)
         return bytes
     }

@@ -44,14 +44,16 @@ public struct RDBReader: Sendable {
     }
 
     /// Nil once the checksum is verified; `input` is then at the first byte after it.
-    public mutating func next(from input: inout RDBInput) throws -> Item? {
+    ///
+    /// - Parameter sink: if it gets parts, the key's contents are only the last one.
+    public mutating func next(from input: inout RDBInput, sink: PartSink? = nil) throws -> Item? {
         var deadlineMs: UInt64?
         var hasMetadata = false
         while !isFinished {
             let byte = try input.readByte()
             switch Opcode(rawValue: byte) {
             case nil:
-                var key = try readKey(TypeCode(byte, in: version), from: &input)
+                var key = try readKey(TypeCode(byte, in: version), from: &input, sink)
                 key.deadlineMs = deadlineMs
                 if hasMetadata { key.contents = .unsupported("key with module metadata") }
                 return .key(key)
@@ -90,10 +92,13 @@ public struct RDBReader: Sendable {
         return nil
     }
 
-    private func readKey(_ type: TypeCode, from input: inout RDBInput) throws -> RDBKey {
+    private func readKey(_ type: TypeCode, from input: inout RDBInput, _ sink: PartSink?) throws
+        -> RDBKey
+    {
         let name = try input.readString(sizeMax: Self.nameSizeMax)
         let contents = try ValueDecoder.decode(
-            type, from: &input, version: version, within: ValueBudget(sizeMax: valueSizeMax))
+            type, from: &input, version: version,
+            within: ValueBudget(sizeMax: valueSizeMax, sink: sink))
         return RDBKey(
             database: database, name: name ?? [], contents: name == nil ? .tooLarge : contents)
     }

@@ -24,14 +24,23 @@ public struct RDBWriter: Sendable {
 
     /// Redis refuses to load a file in which a key occurs twice.
     public mutating func append(key: [UInt8], value: Value, deadlineMs: UInt64?) {
-        if let deadlineMs {
-            pending.append(Opcode.expiryMs.rawValue)
-            pending.appendLittleEndian(min(deadlineMs, UInt64(Int64.max)))
+        append(key: key, part: value, at: 0, of: ValueOutline(value), deadlineMs: deadlineMs)
+    }
+
+    /// Call for all parts of the outline in turn.
+    public mutating func append(
+        key: [UInt8], part: Value, at index: Int, of outline: ValueOutline, deadlineMs: UInt64?
+    ) {
+        let type = part.typeCode(in: version, partOf: outline)
+        if index == 0 {
+            if let deadlineMs {
+                pending.append(Opcode.expiryMs.rawValue)
+                pending.appendLittleEndian(min(deadlineMs, UInt64(Int64.max)))
+            }
+            pending.append(type.rawValue)
+            pending.appendRDB(string: key)
         }
-        let type = value.typeCode(in: version)
-        pending.append(type.rawValue)
-        pending.appendRDB(string: key)
-        pending.appendRDB(value, as: type, listpacks: listpacks)
+        pending.appendRDB(part, at: index, of: outline, as: type, listpacks: listpacks)
     }
 
     /// The bytes that have not been taken yet.

@@ -21,17 +21,18 @@ extension [UInt8] {
     private static let nodeEntriesMax = 100
     private static let nodeSizeMax = 4096
 
-    mutating func appendRDB(_ stream: StreamValue, as type: TypeCode, _ format: ListpackFormat) {
-        let nodes = Self.nodes(of: stream.entries)
-        appendRDB(length: UInt64(nodes.count))
-        for node in nodes {
+    mutating func appendRDB(_ entries: [StreamEntry], _ format: ListpackFormat) {
+        for node in Self.nodes(of: entries) {
             appendRDB(string: node[node.startIndex].id.bytes)
             appendRDB(string: Self.listpack(of: node, format))
         }
-        appendRDB(length: UInt64(stream.entries.count))
+    }
+
+    mutating func appendRDB(endOf stream: StreamValue, _ outline: ValueOutline, as type: TypeCode) {
+        appendRDB(length: UInt64(outline.entryCount))
         appendRDB(id: stream.metadata.lastID)
         if type != .stream1 {
-            appendRDB(id: stream.entries.first?.id ?? .zero)
+            appendRDB(id: outline.firstID ?? .zero)
             appendRDB(id: stream.metadata.maxDeletedID)
             appendRDB(length: UInt64(clamping: stream.metadata.entriesAdded))
         }
@@ -66,7 +67,7 @@ extension [UInt8] {
     }
 
     /// Entries with one ID stay in one node, because Redis rejects two nodes with one base ID.
-    private static func nodes(of entries: [StreamEntry]) -> [ArraySlice<StreamEntry>] {
+    static func nodes(of entries: [StreamEntry]) -> [ArraySlice<StreamEntry>] {
         var nodes: [ArraySlice<StreamEntry>] = []
         var (start, size) = (0, 0)
         for (index, entry) in entries.enumerated() {

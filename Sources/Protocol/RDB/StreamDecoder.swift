@@ -13,6 +13,8 @@ struct StreamDecoder {
     private let revision: Int
     private var budget: ValueBudget
     private var entries: [StreamEntry] = []
+    /// Of the parts that went to the sink.
+    private var passed = ValueOutline()
 
     static func decode(revision: Int, from input: inout RDBInput, within budget: ValueBudget) throws
         -> RDBContents
@@ -35,9 +37,11 @@ struct StreamDecoder {
             metadata.maxDeletedID = try input.readStreamID()
             metadata.entriesAdded = Int64(clamping: try input.readLength())
         }
+        let length = passed.entryCount + entries.count
+        metadata.entriesAdded = max(metadata.entriesAdded, Int64(length))
         var stream = StreamValue(metadata: metadata, entries: entries)
         let counters = StreamCounters(
-            stream.metadata, length: entries.count, firstID: entries.first?.id)
+            stream.metadata, length: length, firstID: passed.firstID ?? entries.first?.id)
         for _ in 0..<(try input.readLength()) {
             let group = try readGroup(from: &input, counters)
             if !budget.isExceeded { stream.groups.append(group) }
@@ -101,6 +105,12 @@ struct StreamDecoder {
             _ = try number()
             guard flags & Self.deletedFlag == 0 else { continue }
             guard entries.last?.id ?? .zero <= id else { throw Self.invalid }
+            if entries.last?.id != id, let sink = budget.endPartIfFull() {
+                let part = Value.stream(StreamValue(entries: entries))
+                passed.add(part)
+                try sink.take(part)
+                entries = []
+            }
             guard try hasRoom(for: fields.reduce(0) { $0 + $1.count + 1 }) else { return }
             entries.append(StreamEntry(id: id, fields: fields))
         }

@@ -11,13 +11,13 @@ extension Value {
         return fields.contains { $0.deadlineMs != nil }
     }
 
-    func typeCode(in version: RDBVersion) -> TypeCode {
+    func typeCode(in version: RDBVersion, partOf outline: ValueOutline) -> TypeCode {
         switch self {
         case .string: .string
         case .list: .list
         case .set: .set
         case .sortedSet: .sortedSet
-        case .hash where version.hasFieldExpiry && hasFieldExpiry:
+        case .hash where version.hasFieldExpiry && outline.hasFieldExpiry:
             version.isValkey ? .expiringHashByVendor : .expiringHash
         case .hash: .hash
         case .stream: version.number < RDBVersion.redis7.number ? .stream1 : .stream2
@@ -47,32 +47,37 @@ extension [UInt8] {
         append(contentsOf: string)
     }
 
-    /// - Parameter type: the result of `value.typeCode(in:)`.
-    mutating func appendRDB(_ value: Value, as type: TypeCode, listpacks: ListpackFormat = .old) {
+    /// - Parameter type: the result of `value.typeCode(in:partOf:)`.
+    mutating func appendRDB(
+        _ value: Value, at index: Int, of outline: ValueOutline, as type: TypeCode,
+        listpacks: ListpackFormat = .old
+    ) {
+        let earliestMs = Swift.min(outline.earliestFieldExpiryMs ?? 0, Self.redisFieldDeadlineMsMax)
+        if index == 0, type != .string {
+            if type == .expiringHash { appendLittleEndian(earliestMs) }
+            appendRDB(length: UInt64(outline.count))
+        }
         switch value {
         case .string(let bytes): appendRDB(string: bytes)
         case .list(let elements), .set(let elements):
-            appendRDB(length: UInt64(elements.count))
             for element in elements { appendRDB(string: element) }
         case .sortedSet(let members):
-            appendRDB(length: UInt64(members.count))
             // Redis builds its skip list fastest from the greatest member down.
             for member in members.reversed() {
                 appendRDB(string: member.member)
                 appendLittleEndian(member.score.bitPattern)
             }
-        case .hash(let fields): appendRDB(fields, as: type)
-        case .stream(let stream): appendRDB(stream, as: type, listpacks)
+        case .hash(let fields): appendRDB(fields, as: type, earliestMs: earliestMs)
+        case .stream(let stream):
+            appendRDB(stream.entries, listpacks)
+            if index == outline.partCount - 1 { appendRDB(endOf: stream, outline, as: type) }
         }
     }
 
-    private mutating func appendRDB(_ fields: [HashField], as type: TypeCode) {
+    private mutating func appendRDB(_ fields: [HashField], as type: TypeCode, earliestMs: UInt64) {
         let limitMs = type == .expiringHash ? Self.redisFieldDeadlineMsMax : UInt64(Int64.max)
-        let deadlinesMs = fields.map { field in field.deadlineMs.map { Swift.min($0, limitMs) } }
-        let earliestMs = deadlinesMs.compactMap { $0 }.min() ?? 0
-        if type == .expiringHash { appendLittleEndian(earliestMs) }
-        appendRDB(length: UInt64(fields.count))
-        for (field, deadlineMs) in zip(fields, deadlinesMs) {
+        for field in fields {
+            let deadlineMs = field.deadlineMs.map { Swift.min($0, limitMs) }
             if type == .expiringHash {
                 appendRDB(length: deadlineMs.map { $0 - earliestMs + 1 } ?? 0)
             }

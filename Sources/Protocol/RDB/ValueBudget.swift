@@ -14,6 +14,9 @@ struct ValueBudget {
     /// million by default, which take the default memory budget while they are stored.
     private static let bytesPerElement = 64
 
+    let sink: PartSink?
+    /// What was spent since the last part.
+    private var heldSize = 0
     private let command: DumpPayload.CommandLimits?
     /// Counted as in `Value.storedSize`; negative once the value is too large.
     private var left: Int
@@ -22,7 +25,11 @@ struct ValueBudget {
     private var elementCount = 0
     private let payloadSize: Int
 
-    init(sizeMax: Int, command: DumpPayload.CommandLimits? = nil, payloadSize: Int = 0) {
+    init(
+        sizeMax: Int, command: DumpPayload.CommandLimits? = nil, payloadSize: Int = 0,
+        sink: PartSink? = nil
+    ) {
+        self.sink = sink
         self.payloadSize = payloadSize
         self.command = command
         left = min(sizeMax, .max / 4)
@@ -42,8 +49,16 @@ struct ValueBudget {
     /// Counts the bytes of elements. Returns whether the value still fits.
     mutating func spend(bytes size: Int) throws -> Bool {
         left = max(left - size, -1)
+        heldSize += size + Value.elementOverhead
         if !isExceeded { try expand(by: size) }
         return !isExceeded
+    }
+
+    /// The sink, if the elements that are held must go to it now.
+    mutating func endPartIfFull() -> PartSink? {
+        guard let sink, heldSize > sink.partSize, !isExceeded else { return nil }
+        heldSize = 0
+        return sink
     }
 
     /// Counts the names and values of a stream entry, before they are read.
@@ -87,8 +102,10 @@ struct ValueBudget {
     private mutating func expand(by size: Int) throws {
         guard let command else { return }
         expandedSize += size
-        // Without compression each element takes at least a byte of the payload.
-        let countMax = max(payloadSize, command.expandedSizeMax / Self.bytesPerElement)
+        // Without compression each element takes at least a byte of the payload. A value is
+        // decoded into memory, so even then it may have only twice as many.
+        let compressedCountMax = command.expandedSizeMax / Self.bytesPerElement
+        let countMax = min(max(payloadSize, compressedCountMax), 2 * compressedCountMax)
         guard expandedSize <= command.expandedSizeMax, elementCount <= countMax else {
             throw DumpPayload.Failure.expandsTooFar
         }

@@ -15,6 +15,7 @@ public enum RDBContents: Sendable, Equatable {
 /// Decodes one value of any encoding. A value that exceeds the size limit is skipped to its end.
 struct ValueDecoder {
     private let version: RDBVersion
+    private let isSet: Bool
     private var budget: ValueBudget
     private var elements: [[UInt8]] = []
     private var fields: [HashField] = []
@@ -24,7 +25,8 @@ struct ValueDecoder {
         _ type: TypeCode, from input: inout RDBInput, version: RDBVersion,
         within budget: ValueBudget
     ) throws -> RDBContents {
-        var decoder = ValueDecoder(version: version, budget: budget)
+        let isSet = type == .set || type == .setIntset || type == .setListpack
+        var decoder = ValueDecoder(version: version, isSet: isSet, budget: budget)
         return try decoder.decode(type, from: &input)
     }
 
@@ -36,21 +38,13 @@ struct ValueDecoder {
             return budget.isExceeded ? .tooLarge : .value(.string(bytes))
         case .list, .listZiplist, .quicklistOfZiplists, .quicklist, .set, .setIntset, .setListpack:
             try readElements(type, from: &input)
-            if [.set, .setIntset, .setListpack].contains(type) {
-                return try finish(.set(elements), count: elements.count, unique: elements)
-            }
-            return try finish(.list(elements), count: elements.count, unique: [])
         case .sortedSetWithTextScores, .sortedSet, .sortedSetZiplist, .sortedSetListpack:
             try readMembers(type, from: &input)
-            return try finish(
-                .sortedSet(members.sorted()), count: members.count, unique: members.map(\.member))
         case .hash, .expiringHashByVendor, .expiringHash:
             try readFields(type, from: &input)
-            return try finish(.hash(fields), count: fields.count, unique: fields.map(\.name))
         case .hashZipmap, .hashZiplist, .hashListpack, .expiringHashListpackOfCandidates,
             .expiringHashListpack:
             try readPackedFields(type, from: &input)
-            return try finish(.hash(fields), count: fields.count, unique: fields.map(\.name))
         case .stream1, .stream2, .stream3, .stream4, .stream5:
             let revisions: [TypeCode] = [.stream1, .stream2, .stream3, .stream4, .stream5]
             let revision = revisions.count { $0.rawValue <= type.rawValue }
@@ -60,12 +54,17 @@ struct ValueDecoder {
             return .unsupported("array")
         case .module: return .unsupported("module type \(try input.skipModuleValue())")
         }
+        return budget.isExceeded ? .tooLarge : try takeHeld().map(RDBContents.value) ?? .empty
     }
 
-    private func finish(_ value: Value, count: Int, unique names: [[UInt8]]) throws -> RDBContents {
-        guard !budget.isExceeded else { return .tooLarge }
+    /// Removes the elements that were decoded so far. Nil if there are none.
+    private mutating func takeHeld() throws -> Value? {
+        defer { (elements, fields, members) = ([], [], []) }
+        let names = isSet ? elements : fields.map(\.name) + members.map(\.member)
         guard Set(names).count == names.count else { throw RDBError.corrupt("duplicate element") }
-        return count > 0 ? .value(value) : .empty
+        if !fields.isEmpty { return .hash(fields) }
+        if !members.isEmpty { return .sortedSet(members.sorted()) }
+        return elements.isEmpty ? nil : isSet ? .set(elements) : .list(elements)
     }
 
     // MARK: Collections
@@ -78,7 +77,7 @@ struct ValueDecoder {
         for _ in 0..<(try readCount(from: &input)) { try add(budget.readString(from: &input)) }
     }
 
-    /// Counts the elements of all nodes before it unpacks any.
+    /// Without a sink, counts the elements of all nodes before it unpacks any.
     private mutating func readQuicklist(_ type: TypeCode, from input: inout RDBInput) throws {
         let format: PackedReader.Format = type == .quicklist ? .listpack : .ziplist
         var nodes: [(bytes: [UInt8], isPlain: Bool)] = []
@@ -88,14 +87,21 @@ struct ValueDecoder {
             case 1:
                 budget.reserve(elements: 1)
                 let element = try budget.readString(from: &input)
-                if try budget.spend(bytes: element.count) { nodes.append((element, true)) }
+                if try makeRoom(for: element.count) { nodes.append((element, true)) }
             case 2:
                 if let bytes = try readContainer(format, width: 1, from: &input) {
                     nodes.append((bytes, false))
                 }
             default: throw RDBError.corrupt("invalid quicklist node")
             }
+            if budget.sink != nil { try unpack(nodes: &nodes, format) }
         }
+        try unpack(nodes: &nodes, format)
+    }
+
+    private mutating func unpack(
+        nodes: inout [(bytes: [UInt8], isPlain: Bool)], _ format: PackedReader.Format
+    ) throws {
         nodes.reverse()
         while !budget.isExceeded, let node = nodes.popLast() {
             if node.isPlain {
@@ -225,13 +231,19 @@ struct ValueDecoder {
         guard entries.isEmpty else { throw RDBError.corrupt("incomplete element in a \(format)") }
     }
 
+    /// Returns whether the value still fits with an element of this size.
+    private mutating func makeRoom(for size: Int) throws -> Bool {
+        if let sink = budget.endPartIfFull(), let part = try takeHeld() { try sink.take(part) }
+        return try budget.spend(bytes: size)
+    }
+
     private mutating func add(_ element: [UInt8]) throws {
-        if try budget.spend(bytes: element.count) { elements.append(element) }
+        if try makeRoom(for: element.count) { elements.append(element) }
     }
 
     private mutating func add(member: [UInt8], score: Double) throws {
         guard !score.isNaN else { throw RDBError.corrupt("a score is not a number") }
-        if try budget.spend(bytes: member.count) {
+        if try makeRoom(for: member.count) {
             members.append(ScoredMember(member: member, score: score))
         }
     }
@@ -243,6 +255,6 @@ struct ValueDecoder {
         var field = field
         // The model reserves 0 for no expiry.
         if field.deadlineMs == 0 { field.deadlineMs = 1 }
-        if try budget.spend(bytes: field.name.count + field.value.count) { fields.append(field) }
+        if try makeRoom(for: field.name.count + field.value.count) { fields.append(field) }
     }
 }

@@ -219,7 +219,9 @@ public struct RequestParser: RequestArguments, Sendable {
             let got = String(decoding: [mark], as: UTF8.self)
             return .failure(Stop(event: Self.failed("expected '$', got '\(got)'")))
         }
-        guard case .value(let size) = length, 0 <= size, size <= limits.argumentSizeMax else {
+        guard case .value(let size) = length, 0 <= size,
+            size <= limits.argumentSizeMax || isAtPayload && size <= limits.commandSizeMax
+        else {
             return .failure(Stop(event: Self.failed("invalid bulk length")))
         }
         if limits.isRestricted, size > RequestLimits.restrictedArgumentSizeMax {
@@ -229,6 +231,11 @@ public struct RequestParser: RequestArguments, Sendable {
             return .failure(Stop(event: Self.failed("too big command")))
         }
         return .success(size)
+    }
+
+    /// Whether the next argument is the payload of a `RESTORE`, which holds a whole collection.
+    private var isAtPayload: Bool {
+        places.count == 3 && (keyword(0) == "restore" || keyword(0) == "restore-asking")
     }
 
     private func checkCount(_ count: Int) -> Event? {

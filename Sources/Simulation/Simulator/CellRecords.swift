@@ -1,9 +1,10 @@
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletHashing
 internal import MartletObjects
 internal import MartletRecords
 
-/// The cell records of large collections on a simulated disk.
+/// The cell records and pages of large collections on a simulated disk.
 struct CellRecords {
     /// By the name of their head. Looked up, and sorted before it is iterated.
     private var records: [[UInt8]: [[UInt8]: [UInt8]]] = [:]
@@ -32,14 +33,13 @@ struct CellRecords {
     /// A partition's range begins with a position alone.
     static func isOfCells(range start: [UInt8]) -> Bool { start.count > 8 }
 
-    mutating func removeFirst(ofHead name: [UInt8]) {
-        let first = records[name]?.keys.sorted { $0.lexicographicallyPrecedes($1) }.first
-        if let first { records[name]?[first] = nil }
+    subscript(key: [UInt8]) -> [UInt8]? {
+        RecordKey.head(ofCell: key.span).flatMap { records[$0]?[key] }
     }
 
-    mutating func copy(_ assembling: Assembling, from other: CellRecords) {
-        let start = assembling.start
-        if let head = RecordKey.head(ofCell: start.span) { records[head] = other.records[head] }
+    /// Ascending.
+    func names(ofHead name: [UInt8]) -> [[UInt8]] {
+        records[name]?.keys.sorted { $0.lexicographicallyPrecedes($1) } ?? []
     }
 
     func fill(_ assembling: inout Assembling) {
@@ -53,8 +53,26 @@ struct CellRecords {
 
     /// The record itself unless it is an outline. Empty if the cells do not match that.
     func whole(_ record: [UInt8], named name: [UInt8]) -> [UInt8] {
+        if let head = PagedHead(name, record) {
+            let paged = head.open(PageCache(SimulatedPages(self), sizeMax: .max))
+            return paged.verify() ? paged.object.encoded() : []
+        }
         guard var assembling = Assembling(head: name, record) else { return record }
         fill(&assembling)
         return assembling.object?.encoded() ?? []
     }
+}
+
+/// A simulated disk as paged collections see it.
+final class SimulatedPages: PageStorage {
+    let records: Locked<CellRecords>
+
+    init(_ records: CellRecords) { self.records = Locked(records) }
+
+    /// The kernel's cache lacks a few records.
+    func read(_ key: [UInt8], mayBlock: Bool) -> [UInt8]? {
+        mayBlock || xxh3(key) % 64 != 0 ? records.update { $0[key] } : nil
+    }
+
+    func snapshot() -> any PageStorage { SimulatedPages(records.update { $0 }) }
 }

@@ -4,6 +4,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 internal import MartletSessions
@@ -37,6 +38,7 @@ extension Cluster {
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
         settings.mode = options.mode
+        settings.pageStorage = self[index].pages
         settings.requestTimeoutMs = options.consistency.timeoutMs
         settings.hintBytesMax = options.hintBytesMax
         settings.hintAgeMsMax = options.hintAgeMsMax
@@ -59,6 +61,7 @@ extension Cluster {
                 plane: plane, topology: topology, rules: rules(of: topology),
                 pass: Pass())
         }
+        for shard in shards { shard.cells = self[index].disk.records.cells }
         self[index].life += 1
         reigns.note(topology, atNs: timeNs)
         recover(index, topology)
@@ -308,7 +311,15 @@ extension ClusterOptions.Bounds {
             settings.leafKeysMax = 0
             settings.countedMax = 1
         }
-        if let inlineCells { settings.inlineCellsMax = inlineCells }
+        if let inlineCells {
+            settings.inlineCellsMax = inlineCells
+            settings.replacedActorsMax = 1
+            settings.replyPartSize = inlineCells << 7
+            settings.pageLimits.leafCountMax = inlineCells + 1
+            settings.pageLimits.branchesMax = inlineCells + 2
+            settings.pageLimits.residentSizeMax = inlineCells << 11
+            settings.pageLimits.stepSize = inlineCells << 6
+        }
         if let count = endings { settings.endingsMax = count }
         if let bytes = heavyWork {
             settings.heavyWork.sizeMin = 0

@@ -304,10 +304,16 @@ struct Disk {
         }
     }
 
-    /// Loses the record of one cell of a large collection.
-    mutating func loseCell(of key: ObjectKey) {
-        written.cells.removeFirst(ofHead: RecordKey.head(of: key))
-        durable.cells = written.cells
+    /// Loses one cell record or page of a large collection. Returns false if it has none.
+    @discardableResult
+    mutating func loseCell(of key: ObjectKey, at place: Int = 0) -> Bool {
+        let names = written.cells.names(ofHead: RecordKey.head(of: key))
+        guard !names.isEmpty else { return false }
+        let loss = WriteBatch.Change.delete(.objects, key: names[place % names.count])
+        written.apply(loss)
+        durable.apply(loss)
+        for batch in unsynced.indices { unsynced[batch].changes.append(loss) }
+        return true
     }
 
     /// What is in place of a record that lies in a block which cannot be read: it is not found by
@@ -332,13 +338,13 @@ struct Disk {
     ) -> Bool {
         var records = [tables[.objects][RecordKey.head(of: key)]].compactMap(\.self)
         for target in targets {
-            guard let value = tables[.hints][HintRecord.key(target, key)],
-                let hint = try? HintRecord.parseValue(value)
-            else { continue }
-            records.append(hint.record)
+            let name = HintRecord.key(target, key)
+            records += tables[.hints].compactMap {
+                $0.starts(with: name) ? try? HintRecord.parseValue($1).record : nil
+            }
         }
         return records.contains { record in
-            (try? Object(head: record))?.context.contains(dot) ?? false
+            (try? Object(headOfSent: record))?.context.contains(dot) ?? false
         }
     }
 

@@ -4,6 +4,7 @@ internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 
@@ -13,7 +14,10 @@ final class Machine {
     let description: MemberDescription
     /// Where it takes other nodes' connections. No two that run do so at one place.
     var listens: String
-    var disk = Disk()
+    var disk = Disk() {
+        didSet { pages.records.update { $0 = disk.records.cells } }
+    }
+    let pages = SimulatedPages(CellRecords())
     /// The highest feature level of the build that is installed.
     var highestLevel = FeatureLevel.highest
     /// The level of the topology by which its process accepts connections.

@@ -203,6 +203,7 @@ struct Mail {
             .intent(_, let key, _, _, _),
             .cellsWanted(_, let key, _):
             return sharding.shard(of: Position(rawValue: key.position))
+        case .bound(let message): return sharding.shard(of: Position(rawValue: message.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))
         case .log(let message): return sharding.shard(of: Position(rawValue: message.position))
         case .tree(_, let question):

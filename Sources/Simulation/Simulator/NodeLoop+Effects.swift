@@ -39,6 +39,8 @@ extension NodeLoop {
         case .waitNotice(let notice):
             sessions.withHost(of: notice.waiter) { $0.desk.notify(notice) }
         case .recoverTransaction(let id): sessions.desk.recover(id)
+        case .sendToShard(let target, let message):
+            cluster.post(.shardReported(message), to: index, shard: target)
         case .requestSync: state.wantsSync = true
         case .describe(let token, let description): cluster.descriptions[token] = description
         case .peerTimedOut(let node): cluster.governance.detect(.peerTimedOut(node), at: index)
@@ -118,7 +120,7 @@ extension NodeLoop {
             cluster.changes.append(change)
             sessions.desk.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction:
+            .heldBack, .waitNotice, .recoverTransaction, .sendToShard:
             break
         }
     }
@@ -144,18 +146,20 @@ extension NodeLoop {
             let disk = cluster[index].disk
             let found = disk.scan(.objects, from: packing.start, to: packing.end, packing.limits)
             guard !disk.hasDamage(from: packing.start, to: found.next ?? packing.end) else { break }
+            var (next, hasRoom) = (found.next, true)
             for record in found.records {
                 let (key, value) = (record.key, record.value)
-                packing.add(key: key.span, value: value.span)
+                guard hasRoom else {
+                    next = key
+                    break
+                }
+                hasRoom = packing.add(key: key.span, value: value.span)
             }
-            result = packing.result(next: found.next) { $0.bytes }
+            result = packing.result(next: next) { $0.bytes }
         case .assemble(var assembling):
-            let cells = cluster[index].disk.records.cells
-            cells.fill(&assembling)
-            if state.plane.readAwaits(assembling.readToken) {
-                state.cells.copy(assembling, from: cells)
-            }
+            cluster[index].disk.records.cells.fill(&assembling)
             result = assembling.result(isRead: true)
+        case .readPages(let work, _): result = work()
         case .load(var loading):
             if ingest(loading.sift().flatMap(\.records)) { result = loading.result }
         case .loadFile(let loading):

@@ -106,6 +106,7 @@ struct Trace {
             return "\(id == 0 ? "withdraw" : "intent") \(Text.show(key.bytes))"
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .log(let message): return message.text
+        case .bound: return "size bound"
         case .wait(let message):
             return "\(message.step) \(Text.show(message.key.bytes)), waiter \(message.waiter)"
         case .hint(let id, let target, let key, let wantsDurability, let record):

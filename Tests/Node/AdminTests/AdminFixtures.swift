@@ -235,6 +235,12 @@ final class FixedBackend: AdminBackend {
         return report
     }
 
+    func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)
+        -> KeyspaceReport
+    {
+        try keyspaces()
+    }
+
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport {
         try check()
         guard prefix == [0xFF] else { throw .refused("no keyspace has this prefix") }

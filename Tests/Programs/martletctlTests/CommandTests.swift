@@ -458,20 +458,22 @@ import Testing
             (
                 ["keyspace"],
                 "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
-                    + "database N mode=MODE"
+                    + "database N NAME=VALUE..."
             ),
             (
                 ["keyspace", "set", "a:"],
                 "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
-                    + "database N mode=MODE"
+                    + "database N NAME=VALUE..."
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],
-                "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not 'x=3'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
+                    + "not 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],
-                "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not 'r'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
+                    + "not 'r'"
             ),
             (["keyspace", "set", "a:", "r=1", "r=2"], "'r' is given twice"),
             (["ring", "--tables"], "unknown argument '--tables'"),

@@ -29,6 +29,28 @@ import Testing
         }
     }
 
+    @Test func `a value that is read and written in parts stays the same`() throws {
+        var partCountMax = 0
+        for (body, value) in RDBSamples.values {
+            var (input, parts) = (RDBInput(file([key("k", body)])), [Value]())
+            var reader = try RDBReader(&input, valueSizeMax: 1 << 20)
+            let found = try reader.next(
+                from: &input, sink: PartSink(partSize: 1) { parts.append($0) })
+            if case .key(let key) = found, case .value(let last) = key.contents {
+                parts.append(last)
+            }
+            var (outline, writer) = (ValueOutline(), RDBWriter(version: .redis74))
+            for part in parts { outline.add(part) }
+            for (index, part) in parts.enumerated() {
+                writer.append(key: text("k"), part: part, at: index, of: outline, deadlineMs: 5)
+            }
+            let bytes = writer.finish()
+            #expect(try items(in: bytes) == [item("k", .value(value), deadlineMs: 5)])
+            partCountMax = max(partCountMax, parts.count)
+        }
+        #expect(partCountMax > 1)
+    }
+
     @Test func `an expiry applies to the next key, and a database to all that follow`() throws {
         let bytes = file([
             hex("fa 0161 c040 fe00 fb0101 f4010203 fc0500000000000000 f807"), key("a", [0, 0]),

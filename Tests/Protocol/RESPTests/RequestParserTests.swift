@@ -23,6 +23,15 @@ import Testing
         #expect(outcome("*1\r\n$2\r\n\r\n\r\nPING\r\n") == [command("\r\n"), command("PING")])
     }
 
+    @Test(arguments: ["RESTORE", "restore-asking", "SETEX"])
+    func `only a payload may be larger than a value`(name: String) {
+        let head = "*4\r\n$\(name.count)\r\n\(name)\r\n$1\r\nk\r\n"
+        let rejected = [failed("invalid bulk length")]
+        #expect(outcome(head + "$1\r\n0\r\n$20000000\r\n") == (name == "SETEX" ? rejected : []))
+        #expect(outcome(head + "$1\r\n0\r\n$\(Int.max)\r\n") == rejected)
+        #expect(outcome(head + "$20000000\r\n") == rejected)
+    }
+
     @Test func `a large command takes no more than its size, and gives it back`() {
         let value = [UInt8](repeating: 7, count: 5_000_000)
         let command = Array("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$5000000\r\n".utf8) + value + [13, 10]

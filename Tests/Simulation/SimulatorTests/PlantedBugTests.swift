@@ -18,7 +18,7 @@ import Testing
         "countsFallbacksForPw", "tombstoneDropsContext", "putIgnoresContext", "ignoresLogAge",
         "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
         "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "movesWithoutLog", "restartsCounters",
-        "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys",
+        "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys", "evictsLocally",
     ])
     func `a deliberate bug is found`(name: String) throws {
         let bug = try #require(PlantedBug.all.first { $0.name == name })

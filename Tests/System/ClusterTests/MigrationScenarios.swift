@@ -96,8 +96,9 @@ extension ClusterScenarios.MigrationScenarios {
         // After the flush the records cannot be kept, and the keys are written anew.
         let other = try Server.alone(["flush": "yes"])
         #expect(try shell("dump export own", in: folder, cluster[1]).isSuccess)
-        for _ in 0..<2 {
-            #expect(try shell("dump import own", in: folder, other).isSuccess)
+        #expect(try shell("dump export --whole-max 0 parts", in: folder, cluster[1]).isSuccess)
+        for file in ["own", "own", "parts"] {
+            #expect(try shell("dump import \(file)", in: folder, other).isSuccess)
             #expect(try digest(of: other) == expected)
             try other.call("FLUSHALL")
         }
@@ -118,7 +119,10 @@ extension ClusterScenarios.MigrationScenarios {
             "XGROUP CREATE stream g 0", "XREADGROUP GROUP g c COUNT 2 STREAMS stream >",
             "XDEL stream 1", "PEXPIREAT list 4102444800123", "SAVE")
         let own = "dump export own; dump import own"
-        for line in ["dump import dump.rdb", "dump import dump.rdb", own] {
+        let parts = ["martlet", "rdb"].map {
+            "dump export --whole-max 0 --format \($0) \($0) && dump import \($0)"
+        }
+        for line in ["dump import dump.rdb", "dump import dump.rdb", own] + parts {
             let run = try shell(line, in: folder, node)
             #expect(run.isSuccess, "\(run.errors)")
             #expect(try node.call("LLEN", "list") == .integer(150))
@@ -126,6 +130,15 @@ extension ClusterScenarios.MigrationScenarios {
             #expect(try node.call("XLEN", "stream") == .integer(149))
         }
         #expect(try node.call("XACK", "stream", "g", "1", "2", "3") == .integer(2))
+        try redis.run("MIGRATE 127.0.0.1 \(node.place.client.port) list 0 5000 REPLACE")
+
+        let rotate = "redis-cli -p \(node.place.client.port) -r -1 rpoplpush list list >/dev/null"
+        let busy = "\(rotate) & dump export --whole-max 0 - >busy; s=$?; kill $!; exit $s"
+        try wait(for: "an export to meet a write", within: .seconds(30)) {
+            try shell(busy, in: folder, node).ending == .exited(3)
+        }
+        let run = try shell("dump import busy", in: folder, node)
+        #expect(run.ending == .exited(3) && run.output.contains("during its export: 'list'"))
     }
 
     @Test(arguments: ["yes", "no"])

@@ -9,7 +9,10 @@ import Testing
         "Coordination": ["ShardCore", "ReplicaStore"],
         "Maintenance": ["ShardCore", "ReplicaStore"],
         "Blocking": ["ShardCore", "ReplicaStore"],
-        "DataPlane": ["ShardCore", "ReplicaStore", "Coordination", "Maintenance", "Blocking"],
+        "Eviction": ["ShardCore", "ReplicaStore"],
+        "DataPlane": [
+            "ShardCore", "ReplicaStore", "Coordination", "Maintenance", "Blocking", "Eviction",
+        ],
     ]
 
     private struct Part {

@@ -34,10 +34,10 @@ import Testing
         for file in Repository.sources where allowed.contains(file.target) {
             // The safe function over xxHash is all that a pure target sees of C.
             let isWrapper = file.target == "Hashing"
-            let isInjection = file.target == "Injection"
+            let mayLock = file.target == "Injection" || file.path.hasSuffix("Pages/Locked.swift")
             for (module, line) in file.imports
             where !allowed.contains(module) && !(isWrapper && module == "CXXHash")
-                && !(isInjection && module == "Synchronization")
+                && !(mayLock && module == "Synchronization")
             {
                 Issue.record("\(file.path):\(line) imports \(module)")
             }

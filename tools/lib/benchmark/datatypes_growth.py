@@ -27,12 +27,12 @@ SECONDS_MIN = 0.3
 Results = dict[str, dict[int, list[Cost]]]
 
 
-def collect(runner: Untyped, seconds: float) -> Results:
+def collect(runner: Untyped, sizes: list[int], seconds: float) -> Results:
     results: Results = defaultdict(lambda: defaultdict(list))
     unusable: set[tuple[Kind, int]] = set()
     for number in range(1, runner.settings.rounds + 1):
         for kind in PROBES:
-            for size in SIZES:
+            for size in sizes:
                 if (kind, size) in unusable:
                     continue
                 found = list(costs.costs(runner, kind, size, seconds))
@@ -98,16 +98,17 @@ def measure(runner: Untyped, report: Untyped) -> list[str]:
         " requests that change the length, one command restores it; its time is subtracted. DEL is"
         " one request a round, counted until its reply, and also until the node is quiet, which"
         " includes at least 0.4 s of an idle node's work.")
-    results = collect(runner, seconds)
-    smallest, *larger = SIZES
+    chosen = [size for size in SIZES if size <= runner.settings.elements]
+    results = collect(runner, chosen, seconds)
+    smallest, *larger = chosen
     report.paragraph(f"Server CPU time per command, as a ratio to that at {smallest:,} elements:")
     report.table(["command", *(f"{size:,}" for size in larger)], [
         [name, *(ratio_cell(sizes[size], sizes[smallest]) for size in larger)]
         # An idle node's work would hide a DEL's in these ratios.
         for name, sizes in results.items() if not name.endswith(costs.UNTIL_QUIET)])
     report.paragraph("In microseconds:")
-    report.table(["command", *(f"{size:,}" for size in SIZES)], [
-        [name, *(cost_cell(sizes[size]) for size in SIZES)] for name, sizes in results.items()])
+    report.table(["command", *(f"{size:,}" for size in chosen)], [
+        [name, *(cost_cell(sizes[size]) for size in chosen)] for name, sizes in results.items()])
     if lines := problems(results):
         report.paragraph("Not measured:")
         report.bullets(lines)

@@ -8,7 +8,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from . import machine, rude, setup
+from . import datatypes, machine, rude, setup
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
@@ -53,6 +53,12 @@ def parse(arguments):
     parser.add_argument(
         "--keys", type=int, metavar="COUNT", help="moves: keys (5000000; with --quick 50000)")
     parser.add_argument(
+        "--rows", type=lambda text: text.split(","), default=datatypes.ROWS, metavar="NAME,...",
+        help=f"types: only these ({', '.join(datatypes.ROWS)})")
+    parser.add_argument(
+        "--elements", type=int, metavar="COUNT",
+        help="types: the largest collection (10000000; with --quick 100000)")
+    parser.add_argument(
         "--rude", action="append", choices=rude.ALL, metavar="NAME",
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
@@ -80,6 +86,11 @@ def parse(arguments):
     for name in options.sections:
         if name not in SECTIONS:
             parser.error(f"unknown section '{name}'")
+    for name in options.rows:
+        if name not in datatypes.ROWS:
+            parser.error(f"unknown row '{name}'")
+    if options.elements is not None and options.elements < 1000:
+        parser.error("'--elements' must be 1000 or more")
     for text in options.martlet_option:
         if "=" not in text:
             parser.error(f"'--martlet-option' must be NAME=VALUE, not '{text}'")
@@ -143,6 +154,8 @@ def measure(options):
         records=options.record,
         keys=options.keys,
         keeps=options.keep,
+        rows=options.rows,
+        elements=options.elements or (100_000 if options.quick else 10_000_000),
     )
     with server_directory(options) as directory:
         programs = Programs(binaries, Path(directory), options.martlet_option)

@@ -34,6 +34,8 @@ class Settings:
     records: bool
     keys: int | None
     keeps: bool
+    rows: list
+    elements: int
     connections: int = 50
 
     @property

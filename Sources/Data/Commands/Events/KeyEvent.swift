@@ -7,6 +7,7 @@ public struct KeyEvent: Sendable, Equatable {
     public let eventClass: KeyEventClasses
 
     public static let expired = KeyEvent("expired", .expired)
+    public static let evicted = KeyEvent("evicted", .evicted)
     private static let new = KeyEvent("new", .new)
     private static let deleted = KeyEvent("del", .generic)
     private static let expire = KeyEvent("expire", .generic)
@@ -137,7 +138,7 @@ public struct KeyEvent: Sendable, Equatable {
     // MARK: Whole values
 
     private static func ofValue(_ name: String, _ mutation: Mutation?, exists: Bool) -> [KeyEvent] {
-        guard exists else { return [deleted] }
+        guard exists else { return [name == "martlet.evict" ? evicted : deleted] }
         switch name {
         case "append", "setrange", "setbit", "incrbyfloat", "pfadd":
             return [KeyEvent(name, .string)]

@@ -176,6 +176,8 @@ enum HashCommands {
                 let hash = try input.hash() ?? .empty
                 try input.checkReply(elements: hash.count)
                 return Outcome(reply(hash.allFields()))
+            }.streaming { input in
+                try input.hash().map { ReplyElements(count: $0.count, scan: $0.scan, reply: reply) }
             }
         }
     }
@@ -213,7 +215,7 @@ enum HashCommands {
             }
         }
         return KeyOperation(.read, workload: picks.workload) { input throws(CommandFailure) in
-            let hash = try input.hash() ?? .empty
+            let hash = try input.hash()?.indexed ?? .empty
             guard picks.hasOption else {
                 let names = try picks.elements(
                     size: hash.count, input, at: hash.name(at:), bytes: \.count)

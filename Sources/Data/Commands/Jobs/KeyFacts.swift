@@ -16,6 +16,11 @@ public struct KeyFacts: Sendable, Equatable {
     /// The value, if it is a string that holds a finite number.
     public let number: Double?
 
+    /// Of a key that has yet to be read.
+    public static let unknown = KeyFacts()
+
+    private init() { (type, size, expiryMs, number) = ("none", 0, nil, nil) }
+
     /// Nil if the key has no value. The object may be an outline.
     public init?(_ object: borrowing Object, nowMs: UInt64) {
         guard object.isLive(nowMs: nowMs) else { return nil }

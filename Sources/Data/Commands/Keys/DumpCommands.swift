@@ -60,7 +60,9 @@ enum DumpCommands {
     private static func serialize(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: WorkEstimate(perValueByte: Operation.storingCost)) {
             input throws(CommandFailure) in
-            try input.checkReply(bytes: input.contents?.size ?? 0)
+            try input.checkReply(
+                bytes: input.exists && input.size > Object.payloadSizeMax
+                    ? .max : input.contents?.size ?? 0)
             return Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
         }
     }

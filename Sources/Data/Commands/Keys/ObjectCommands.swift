@@ -83,7 +83,7 @@ enum ObjectCommands {
         case .hash(let hash):
             let isCompact =
                 hash.count <= 4 * listpackCountMax
-                && (0..<hash.count).lazy.map(hash.field(at:)).allSatisfy {
+                && (0..<hash.count).lazy.map(hash.indexed.field(at:)).allSatisfy {
                     max($0.name.count, $0.value.count) <= listpackElementSizeMax
                 }
             return isCompact ? "listpack" : "hashtable"

@@ -85,7 +85,8 @@ enum ValueTransfer {
 
     /// Replies with the value, its expiry time (-1 for none) and, for a collection only, a 1.
     private static func read(_: ArgumentList) -> KeyOperation {
-        KeyOperation(.read) { input in
+        KeyOperation(.read) { input throws(CommandFailure) in
+            try input.checkCopy()
             guard let contents = input.contents else { return Outcome(.null) }
             let expiry = Reply.integer(input.expiryMs.map { Int64(clamping: $0) } ?? -1)
             if case .string(let bytes) = contents {
@@ -118,6 +119,7 @@ enum ValueTransfer {
         let (payload, expiryMs) = (arguments.argument(2), try expiryMs(arguments))
         return KeyOperation(.readModifyWrite, workload: .readsValue) {
             input throws(CommandFailure) in
+            try input.checkCopy()
             let expected = try Value(payload: payload, sizeMax: Object.payloadSizeMax)
             guard input.contents?.value == expected.live(nowMs: input.nowMs),
                 input.expiryMs == expiryMs
@@ -157,7 +159,9 @@ extension EvaluationInput {
         throws(CommandFailure) -> Value
     {
         try Value(
-            payload: payload, sizeMax: payload.first == 0 ? valueSizeMax : collectionSizeMax,
+            payload: payload,
+            sizeMax: payload.first == 0
+                ? valueSizeMax : min(collectionSizeMax, Object.payloadSizeMax),
             command: command)
     }
 

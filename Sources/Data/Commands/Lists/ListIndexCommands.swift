@@ -70,6 +70,11 @@ enum ListIndexCommands {
             try input.checkReply(elements: indices.count)
             try input.checkReply(bytes: list.size(of: indices))
             return Outcome(.array(list.elements(in: indices).map { .bulk($0) }))
+        }.streaming { input in
+            guard let list = try input.list() else { return nil }
+            return ReplyElements(range.indices(count: list.count), size: list.size) {
+                .array(list.elements(in: $0).map { .bulk($0) })
+            }
         }
     }
 

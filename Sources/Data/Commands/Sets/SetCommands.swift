@@ -137,6 +137,9 @@ enum SetCommands {
             let set = try input.set() ?? .empty
             try input.checkReply(elements: set.count)
             return Outcome(.set(set.allMembers().map { .bulk($0) }))
+        }.streaming { input in
+            guard let set = try input.set() else { return nil }
+            return ReplyElements(count: set.count, scan: set.scan) { .set($0.map { .bulk($0) }) }
         }
     }
 

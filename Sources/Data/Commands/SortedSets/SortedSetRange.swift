@@ -79,7 +79,7 @@ extension SortedSetRange.Cut {
 /// The arguments of `ZRANGE` or of one of its older forms.
 struct SortedSetQuery: Sendable {
     private let range: SortedSetRange
-    private let isReversed: Bool
+    let isReversed: Bool
     private var offset = 0
     /// Negative for no limit.
     private var limit = -1

@@ -103,8 +103,19 @@ enum SortedSetRangeCommands {
                     try input.checkReply(elements: query.ranks(in: set).count)
                 }
                 if !isForStore { try input.checkReply(bytes: set.size(of: query.ranks(in: set))) }
+                if isForStore { try input.checkCopy(elements: query.ranks(in: set).count) }
                 let members = query.members(of: set)
                 return Outcome(Reply(members, withScores: query.withScores || isForStore))
+            }.streaming { input in
+                guard !isForStore, let set = try input.sortedSet() else { return nil }
+                return ReplyElements(
+                    query.ranks(in: set), isReversed: query.isReversed, size: set.size
+                ) {
+                    let members = set.members(in: $0)
+                    return Reply(
+                        query.isReversed ? members.reversed() : members,
+                        withScores: query.withScores)
+                }
             }
         }
     }

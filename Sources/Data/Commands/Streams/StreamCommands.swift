@@ -77,6 +77,17 @@ enum StreamCommands {
             let indices = reversed ? all.suffix(count) : all.prefix(count)
             let replies = try input.entries(of: stream, in: indices).map(\.reply)
             return Outcome(.array(reversed ? replies.reversed() : replies))
+        }.streaming { [count] input in
+            guard count > 0, let stream = try input.stream() else { return nil }
+            let all = stream.indices(from: first, through: last)
+            // Entries that were added concurrently can share an ID, and so an index.
+            return ReplyElements(
+                reversed ? all.suffix(count) : all.prefix(count), isReversed: reversed,
+                isCountExact: false, size: { stream.extent(of: $0).bytes },
+                reply: {
+                    let replies = stream.entries(in: $0).map(\.reply)
+                    return .array(reversed ? replies.reversed() : replies)
+                })
         }
     }
 

@@ -51,6 +51,7 @@ enum TransactionSpecs {
             isInternal: true,
             run: .key(transaction)),
         TransactionStep.spec, OptimisticRead.wallSpec, OptimisticRead.monotonicSpec,
+        StreamedRead.spec,
         TransactionDecision.spec,
     ]
 

@@ -46,6 +46,8 @@ public final class TransactionStep: Sendable, Equatable {
         "ERR the values that the transaction uses exceed the memory for one transaction")
     public static let diskFull = Reply.error(
         "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
+    public static let boundExceeded = Reply.error(
+        "OOM", .notDone, "command not allowed while the keyspace or database exceeds 'size-max'")
     /// The most bytes of records that a decision holds.
     public static let recordsSizeMax = 16 << 20
 
@@ -148,8 +150,7 @@ extension Operation {
         switch engineOperation {
         case nil, .version, .idleTime, .fencingToken: true
         case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .transaction,
-            .step,
-            .optimisticRead:
+            .step, .evict, .optimisticRead:
             false
         }
     }

@@ -13,12 +13,12 @@ extension Coordination {
     /// `store.apply` while the feed is on.
     @inline(never)
     mutating func applyNotingChange(
-        _ mutation: ObjectMutation, for request: Request, _ handle: CacheHandle,
+        _ mutation: ObjectMutation, for request: Request, _ handle: CacheHandle, mayRetire: Bool,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> (record: [UInt8], dot: Dot) {
         let nowMs = context.now.wallMs
         let existed = store.withObject(handle) { $0.isLive(nowMs: nowMs) }
-        let result = store.apply(mutation, to: handle, &context)
+        let result = store.apply(mutation, to: handle, mayRetire: mayRetire, &context)
         var events: [KeyEvent] = []
         if !context.feed.events.isEmpty {
             let plain: Mutation? = if case .plain(let plain) = mutation { plain } else { nil }

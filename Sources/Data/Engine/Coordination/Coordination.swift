@@ -40,6 +40,7 @@ struct Coordination: Sendable {
 
     var queues = KeyQueues()
     var lastSequence: UInt64 = 0
+    var prefetches = PagePrefetches()
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
@@ -62,6 +63,8 @@ struct Coordination: Sendable {
     var hintRequests = FlightTable<HintRequest>()
     var backlog = Backlog()
     var notices = Outbox<Notice>()
+    /// Taken at each tick.
+    var evictionReplies: [(number: UInt64, reply: Reply)] = []
 
     /// The bounds on commands without a reply, and on the size of their values.
     let limits: (count: Int, bytes: Int, smallSize: Int)
@@ -193,7 +196,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff, .wait, .log, .intent, .cellsWanted,
+            .handoff, .wait, .bound, .log, .intent, .cellsWanted,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }

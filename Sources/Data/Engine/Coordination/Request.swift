@@ -15,13 +15,15 @@ public struct Request: Sendable {
         case transaction(slot: UInt16, number: UInt32)
         /// The shard itself: see `FailedWrites`.
         case probe(subject: UInt64)
+        /// The shard itself, to keep a size bound.
+        case eviction(UInt64)
 
         var source: RequestSource {
             switch self {
             case .client(let number): .client(number >> 32)
             case .peer(let link, _): .peer(link)
             case .transaction(let slot, _): .transaction(slot: slot)
-            case .probe: .transaction(slot: .max)
+            case .probe, .eviction: .transaction(slot: .max)
             }
         }
     }
@@ -55,6 +57,8 @@ public struct Request: Sendable {
     var hasOwnClock = false
     /// Whether a replica has refused its lock for that of a round with another arbiter.
     var wasRefused = false
+    /// Whether a `ReplyHandle` may take the place of a large reply.
+    public var mayStream = false
     /// See `KeyRequest.stableSinceNs`.
     public var stableSinceNs: UInt64 = 0
     /// A write must not start from this time on, by this node's monotonic clock: the node that
@@ -72,6 +76,7 @@ public struct Request: Sendable {
 
     /// Replaces an operation that was parsed from its forwarded form by the original.
     mutating func unwrap(_ now: Now) {
+        mayStream = StreamedRead.isWrapped(operation)
         if case .step(let step) = operation.engineOperation { operation = .step(step) }
         if case .optimisticRead(let inner, let start) = operation.engineOperation {
             (operation, stableSinceNs) = (inner, start.monotonicNs(now))
@@ -90,7 +95,7 @@ public struct Request: Sendable {
     var mayBeForwarded: Bool {
         switch origin {
         case .client: true
-        case .peer, .transaction, .probe: false
+        case .peer, .transaction, .probe, .eviction: false
         }
     }
 }

@@ -20,6 +20,7 @@ extension DataPlane {
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
+        case .bound(let message): eviction.receive(message, from: node, &context)
         case .log(let message):
             coordination.receive(message, from: node, link: link, header, &store, &context)
         case .handoff, .tree, .hintsWanted:

@@ -1,3 +1,4 @@
+internal import MartletObjects
 public import MartletRecords
 
 /// Routing the store's reports and the parts' notices.
@@ -15,8 +16,11 @@ extension DataPlane {
         guard token.family == .objects else {
             return store.hints.finishLoad(token.number, outcome, &context)
         }
-        if let (key, cellCount) = store.beginAssembly(token.number, outcome, &context) {
-            return coordination.noteAssembly(of: key, cellCount: cellCount, &context)
+        if case .values(let values) = outcome, let record = values.first ?? nil,
+            Object.isOutline(record: record.span),
+            let key = store.loads.key(of: token.number), open(key, record, token.number)
+        {
+            return
         }
         // Nil if every waiter was cancelled.
         guard let report = store.finishLoad(token.number, outcome, &context) else { return }
@@ -27,16 +31,38 @@ extension DataPlane {
         finishLoad(report)
     }
 
-    mutating func finishBulk(_ result: BulkResult) {
-        guard case .assembled(let token, let outcome) = result else {
-            return maintenance.finishBulk(result, &store, &context)
+    /// Continues a load that has found an outline. Returns false if that cannot be decoded.
+    @inline(never)
+    private mutating func open(_ key: ObjectKey, _ outline: [UInt8], _ token: UInt64) -> Bool {
+        if let head = PagedHead(RecordKey.head(of: key), outline) {
+            if let outcome = store.open(head, for: token, &context) {
+                finishBulk(.assembled(token: token, outcome))
+            }
+            return true
         }
-        if let report = store.finishAssembly(token, outcome, &context) { finishLoad(report) }
+        guard let count = store.beginAssembly(of: key, outline, token, &context) else {
+            return false
+        }
+        coordination.noteAssembly(of: key, cellCount: count, &context)
+        return true
+    }
+
+    mutating func finishBulk(_ result: BulkResult) {
+        switch result {
+        case .assembled(let token, let outcome):
+            if let report = store.finishAssembly(token, outcome, &context) { finishLoad(report) }
+        case .prefetched(let command): coordination.notePrefetched(command, &store, &context)
+        case .copyStep(let step): ReplicaService.finish(step, &store, &context)
+        case .packed, .loaded: maintenance.finishBulk(result, &store, &context)
+        }
     }
 
     private mutating func finishLoad(_ report: LoadResult) {
         deliver(report)
         if case .failed(.unreadable) = report.outcome {
+            // The size that the record had is unknown.
+            let partition = context.routing.partition(of: report.key)
+            if store.accounts.isCounted(partition) { store.accounts.invalidate(partition) }
             coordination.logs.reapply(to: report.key, &context)
             let deadlineNs = coordination.firstDeadlineNs(
                 of: store.waitersAwaitingRepair(of: report.key))

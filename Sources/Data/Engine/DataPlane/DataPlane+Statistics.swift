@@ -1,7 +1,8 @@
 public import MartletEssentials
 public import MartletMembership
 package import MartletObjects
-package import MartletRecords
+public import MartletPlacement
+public import MartletRecords
 
 /// What the server reads between events.
 extension DataPlane {
@@ -45,8 +46,8 @@ extension DataPlane {
     /// Requests that wait for replicas, the disk or other requests.
     public var inFlightCount: Int { coordination.inFlightCount }
 
-    /// Whether any command or transaction is being coordinated or forwarded here.
-    public var isCoordinating: Bool { coordination.isBusy }
+    /// Whether any command or transaction is being coordinated, forwarded or streamed here.
+    public var isCoordinating: Bool { coordination.isBusy || !context.replySources.isEmpty }
 
     /// Requests in flight that may write. Takes linear time.
     public var writesInFlightCount: Int { coordination.writesCount }
@@ -83,10 +84,15 @@ extension DataPlane {
         LogView(coordination.logs, context.routing.partition(of: key))
     }
 
+    /// The keys with writes in this shard's partition logs, which its store may lack.
+    public func loggedKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
+        coordination.logs.writtenKeys(in: positions)
+    }
+
     /// What a page of `scan` need not read of this shard's partitions.
     public func skips(of scan: PageScan) -> ScanSkips {
         var skips = ScanSkips(scan, store.trees.whole, store.vnodes, context)
-        skips.loggedKeys = coordination.logs.writtenKeys(in: scan.positions)
+        skips.loggedKeys = loggedKeys(in: scan.positions)
         return skips
     }
 

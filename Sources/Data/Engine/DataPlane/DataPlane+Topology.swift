@@ -18,11 +18,13 @@ extension DataPlane {
         let split = context.routing.split(by: topology)
         if let split {
             store.split(split, &context)
+            store.accounts.invalidateAll(split.finer)
             coordination.logs.split(split)
             maintenance.split(split, &store, &context)
         }
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
+        adoptBounds(topology, isReset: change.isFlush || split != nil)
         blocking.noteRoutingChange()
         coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
@@ -57,6 +59,8 @@ extension DataPlane {
         coordination.interrupt(change, &store, &context)
         cancel(store.loads.cancelRepairs(at: change.concerns), isFlush: false)
         cancel(store.loads.cancel(at: change.concerns), isFlush: change.isFlush)
+        store.suspects.remove { change.concerns($0.position) }
+        store.dropCopies(&context) { change.concerns($0.key.position) }
         cancel(store.cancelCellWaiters(at: change.concerns), isFlush: false)
     }
 

@@ -27,6 +27,7 @@ public struct DataPlane: Sendable {
     var coordination: Coordination
     var maintenance = Maintenance()
     var blocking = Blocking()
+    var eviction = Eviction()
     var early = EarlyMessages()
     private var prefetching = Prefetch()
 
@@ -34,6 +35,7 @@ public struct DataPlane: Sendable {
         context = ShardContext(settings, Routing(node: settings.node, topology))
         store = ReplicaStore(settings, topology.partitioning)
         coordination = Coordination(context)
+        adoptBounds(topology, isReset: false)
     }
 
     /// Handles `event` and appends its effects, in order.
@@ -57,8 +59,9 @@ public struct DataPlane: Sendable {
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
-        case .scanned(let token, let outcome):
-            maintenance.finishScan(token, outcome, &store, &context)
+        case .scanned(let token, let outcome): finishScan(token, outcome)
+        case .shardReported(let message):
+            eviction.receive(message, from: context.routing.node, &context)
         case .bulkDone(let result): finishBulk(result)
         case .written(let batch):
             context.batches.noteWritten(batch)
@@ -146,15 +149,20 @@ public struct DataPlane: Sendable {
         let nowNs = context.now.monotonicNs
         context.pacer.tick(nowNs: nowNs)
         context.work.tick(nowNs: nowNs)
+        context.replySources.tick(nowNs: nowNs)
         maintenance.beginTick(&store, &context)
         coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {
             dispatch(one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)
         }
+        if case let corrupt = store.tickPages(&context), !corrupt.isEmpty {
+            maintenance.noteCorruption(in: [], keys: corrupt, &store, &context)
+        }
         store.evictExcess(&context)
         coordination.tickRequests(&store, &context)
         blocking.tick(&store, &context)
         expireDueKeys()
+        if context.bounds.isUsed { tickBounds() }
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)

@@ -24,6 +24,8 @@ public enum ShardEvent: Sendable {
     indirect case leaseRenewed(TransactionID, ms: UInt32)
     /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
+    /// From another shard of this node.
+    indirect case shardReported(BoundMessage)
     case read(ReadToken, ReadOutcome)
     case scanned(ReadToken, ScanOutcome)
     indirect case bulkDone(BulkResult)

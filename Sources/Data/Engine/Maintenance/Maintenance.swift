@@ -26,7 +26,7 @@ struct Maintenance: Sendable {
     @inline(__always) var wakeNs: UInt64 {
         let first = min(min(handoffReceiver.wakeNs, hintedHandoff.wakeNs), keyComparisons.wakeNs)
         let second = min(min(rebalance.wakeNs, antiEntropy.wakeNs), tombstoneGC.wakeNs)
-        return min(min(first, second), corruptionRepair.wakeNs)
+        return min(min(first, second), min(corruptionRepair.wakeNs, cellFetches.wakeNs))
     }
 
     private mutating func broadcast(
@@ -144,6 +144,8 @@ struct Maintenance: Sendable {
         antiEntropy.pairs.shardCounts[node] = max(shards, 1)
     }
 
+    var peerShardCounts: [NodeNumber: Int] { antiEntropy.pairs.shardCounts }
+
     mutating func noteLinkClosed(to node: NodeNumber) { antiEntropy.pairs.shardCounts[node] = nil }
 
     mutating func noteReachable(
@@ -215,7 +217,15 @@ struct Maintenance: Sendable {
     mutating func repair(
         _ key: ObjectKey, until deadlineNs: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
-    ) { corruptionRepair.begin(key, until: deadlineNs, &store, &context) }
+    ) {
+        guard !cellFetches.isRepairing(key) else {
+            if store.copies.isFarBehind(key, context.now) {
+                store.abandonClients(awaitingRepairOf: key, &context)
+            }
+            return
+        }
+        corruptionRepair.begin(key, until: deadlineNs, &store, &context)
+    }
 
     mutating func confirmExpiry(
         of copy: ExpiredCopy, _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
@@ -296,6 +306,11 @@ struct Maintenance: Sendable {
         case .purgeCatchUp(let batch): purgeCatchUp.begin(batch, &context)
         case .verification(let notice): verification.receive(notice, &store, &context)
         case .corruptionRepair(let notice): corruptionRepair.receive(notice, &store, &context)
+        case .cellFetches(let repair):
+            // A topology change may have cancelled it.
+            if store.loads.awaitingRepair.contains(where: { $0.key == repair.key }) {
+                cellFetches.advance(repair, &store, &context)
+            }
         case .partitionsUnverified(let partitions): return partitions
         case nil: fatalError("no notice is pending")
         }

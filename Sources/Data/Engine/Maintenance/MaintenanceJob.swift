@@ -100,6 +100,7 @@ enum MaintenanceNotice: Sendable {
     case verification(Verification.Notice)
     case purgeCatchUp(PurgeCatchUp.Batch)
     case corruptionRepair(CorruptionRepair.Notice)
+    case cellFetches(CopiedRepair)
     /// For `DataPlane`, which interrupts the requests of partitions that have become unverified.
     case partitionsUnverified([PartitionID])
 }

@@ -171,6 +171,13 @@ struct ObjectCache {
         evict(writtenBatch: writtenBatch)
     }
 
+    /// Returns false if the entry is pinned or unwritten.
+    mutating func evict(_ handle: CacheHandle, writtenBatch: UInt64) -> Bool {
+        guard self[handle].pins == 0, self[handle].batch <= writtenBatch else { return false }
+        remove(handle.index)
+        return true
+    }
+
     mutating func removeAll() {
         for index in 0..<slotCount {
             invariant(self[index].pins == 0, "the cache was emptied with a pinned entry")
@@ -233,11 +240,11 @@ struct ObjectCache {
         }
     }
 
-    /// A large collection counts at most a quarter of the cache. Otherwise one that outgrows the
-    /// cache would be loaded again for every command.
+    /// A collection counts at most a quarter of the cache. Otherwise one that is not paged and
+    /// outgrows the cache would be loaded again for every command.
     private static func size(of entry: inout CacheEntry, bytesMax: Int) -> Int32 {
         let size =
-            overhead + entry.key.bytes.count + entry.object.memorySize
+            overhead + entry.key.bytes.count + entry.object.residentSize
             + 16 * (entry.object.context.actorCount - 1)
             + MemoryLayout<Entry>.stride * (entry.object.entries.count - 1)
             + MemoryLayout<CounterMark>.stride * entry.object.covered.count
@@ -370,7 +377,7 @@ struct CacheEntry {
     var pins: Int32 = 0
     /// The object before its first change since `retainSnapshot`.
     var snapshot: ObjectSnapshot?
-    /// Nil unless the object is stored with a record for each cell.
+    /// Nil if the head record holds the whole object.
     var spill: Spill?
     var wantsSnapshot = false
     var isWatched = false

@@ -45,39 +45,45 @@ extension ReplicaStore {
         return !isFull
     }
 
-    /// If a read has found an outline, has a worker read its cells, and returns the key and the
-    /// number of cells. The load then ends with `finishAssembly`.
-    @inline(__always)
+    /// Has a worker read the cell records of an outline, and returns their number. The load then
+    /// ends with `finishAssembly`.
     mutating func beginAssembly(
-        _ token: UInt64, _ outcome: ReadOutcome, _ context: inout ShardContext
-    ) -> (key: ObjectKey, cellCount: Int)? {
-        guard case .values(let values) = outcome, let bytes = values.first ?? nil,
-            Object.isOutline(record: bytes.span), let key = loads.key(of: token),
-            let outline = try? Object(head: bytes), let generation = outline.cellGeneration,
-            let work = Assembling(head: RecordKey.head(of: key), bytes, token: token)
+        of key: ObjectKey, _ outline: [UInt8], _ token: UInt64, _ context: inout ShardContext
+    ) -> Int? {
+        guard let head = try? Object(head: outline), let generation = head.cellGeneration,
+            let work = Assembling(head: RecordKey.head(of: key), outline, token: token)
         else { return nil }
         loads.noteAssembly(token, generation: generation)
         context.effects.append(.bulk(.assemble(work), after: .none))
-        return (key, outline.cellCount)
+        return head.cellCount
     }
 
     mutating func finishAssembly(
         _ token: UInt64, _ outcome: AssemblyOutcome, _ context: inout ShardContext
     ) -> LoadResult? {
+        guard let key = loads.key(of: token) else { return nil }
         switch outcome {
         case .whole(let object):
-            finishLoad(token, .value(nil), assembled: object, &context)
-        case .unreadable: finishLoad(token, .unreadable, &context)
-        case .overloaded: finishLoad(token, .overloaded, &context)
+            let generation = loads.generation(of: token) ?? 0
+            let prefix = RecordKey.cells(ofHead: RecordKey.head(of: key), generation: generation)
+            return finishLoad(
+                token, .value(nil),
+                assembled: Spill(object, generation: generation, prefix: prefix), &context)
+        case .paged(let paged) where paged.isCorrupt || suspects.contains(key):
+            suspects.insert(key, remains: paged)
+            return finishLoad(token, .unreadable, &context)
+        case .paged(let paged):
+            return finishLoad(token, .value(nil), assembled: Spill(paged), &context)
+        case .unreadable: return finishLoad(token, .unreadable, &context)
+        case .overloaded: return finishLoad(token, .overloaded, &context)
         }
     }
 
     /// Handles the result of a read. Returns nil if every waiter was cancelled.
     mutating func finishLoad(
-        _ token: UInt64, _ outcome: ReadOutcome, assembled: Object? = nil,
+        _ token: UInt64, _ outcome: ReadOutcome, assembled: Spill? = nil,
         _ context: inout ShardContext
     ) -> LoadResult? {
-        let generation = assembled == nil ? nil : loads.generation(of: token)
         guard let (key, waiting) = loads.take(token) else { return nil }
         let sinceNs = waiting.first?.sinceNs ?? .max
         // A read may succeed after one has failed, but the repair would overwrite what followed.
@@ -95,11 +101,8 @@ extension ReplicaStore {
             return LoadResult(
                 key: key, outcome: .failed(.refused), waiters: waiting, sinceNs: sinceNs)
         case .values(let values):
-            if let assembled, let generation, !isStale {
-                object = assembled
-                let prefix = RecordKey.cells(
-                    ofHead: RecordKey.head(of: key), generation: generation)
-                spill = Spill(object, generation: generation, prefix: prefix)
+            if let assembled, !isStale {
+                (object, spill) = (assembled.stored, assembled)
             } else {
                 guard let bytes = values.first ?? nil else { break }
                 guard let decoded = try? Object(decoding: bytes) else {
@@ -114,16 +117,21 @@ extension ReplicaStore {
                 object.dropEntries(upTo: context.routing.flushStamp)
             }
         }
-        let handle = cache.insert(key, object, spill: spill, writtenBatch: evictableBatch(&context))
+        suspects.remove { $0 == key }
+        let isSpilled = spill != nil
+        let handle = cache.insert(
+            key, object, spill: spill.take(), writtenBatch: evictableBatch(&context))
         // What was read may be written and not yet durable.
         let written = context.batches.written
         cache.look(handle) { entry in
             (entry.batch, entry.digest) = (written, digest)
             _ = entry.noteLifetime()
         }
+        if !context.bounds.isEmpty { noteBoundedLoad(handle) }
         if context.feed.isOn { setExpiryTimer(of: handle, &context) }
         settleStamps(handle: handle, &context)
         pin(handle)
+        if isSpilled { tidy(handle, &context) }
         return LoadResult(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
     }
 
@@ -159,7 +167,10 @@ extension ReplicaStore {
     mutating func finishRepair(of key: ObjectKey, _ object: Object, _ context: inout ShardContext) {
         // A load in flight has read the old record, and would start another repair.
         loads.joinRepair(of: key)
-        endRepair(of: key, .loaded(replaceUnreadable(key, object, &context)), &context)
+        guard let handle = replaceUnreadable(key, object, &context) else {
+            return abandonRepair(of: key, Object(), copies: 0, &context)
+        }
+        endRepair(of: key, .loaded(handle), &context)
     }
 
     /// - Parameter object: the merge of the `copies` that did arrive.
@@ -188,5 +199,6 @@ extension ReplicaStore {
             LoadResult(key: key, outcome: outcome, waiters: waitersAwaitingRepair(of: key)),
             &context)
         loads.awaitingRepair.removeAll { $0.key == key }
+        suspects.remove { $0 == key }
     }
 }

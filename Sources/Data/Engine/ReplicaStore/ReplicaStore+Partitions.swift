@@ -42,6 +42,7 @@ extension ReplicaStore {
         // A needless range deletion would force a memtable flush before SST ingestion.
         delete(partitions.filter { trees[$0, nil]?.total.count != 0 }, &context)
         forget(partitions, &context)
+        dropBounded(partitions, &context)
     }
 
     private func delete(_ partitions: [PartitionID], _ context: inout ShardContext) {
@@ -69,6 +70,7 @@ extension ReplicaStore {
         dots.noteLeft()
         delete(partitions, &context)
         forget(partitions, &context)
+        dropBounded(partitions, &context)
         cache.beginSweep(of: partitions.map(context.routing.partitioning.positions(of:)))
     }
 

@@ -16,6 +16,8 @@ struct StagedObject: Sendable {
     /// The time that its writes have seen.
     fileprivate var writtenMs = UInt64.max
 
+    var isCorrupt: Bool { base.isCorrupt || entry.object.isCorrupt }
+
     /// The base's expiry, if the writes came before it and have moved or removed it.
     var avertedExpiry: KeyExpiry? {
         guard case .until(let atMs) = base.lifetime, writtenMs < atMs,
@@ -45,23 +47,31 @@ extension ReplicaStore {
     }
 
     mutating func stage(
-        _ mutation: Mutation, in staged: inout StagedObject, nowMs: UInt64,
+        _ mutation: Mutation, in staged: inout StagedObject, nowMs: UInt64, mayRetire: Bool,
         _ context: inout ShardContext
     ) {
         let last = staged.entry.object.latestDot(of: context.settings.node)
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
+        if mayRetire, case .edit = mutation {
+            retirement.apply(to: &staged.entry.object, of: staged.entry.key, context)
+        }
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
         (staged.lastDot, staged.writtenMs) = (dot, nowMs)
     }
 
-    /// The record of the staged writes; a patch if the collection is large.
-    static func record(of staged: StagedObject) -> [UInt8] {
+    /// The record of the staged writes; a patch if the collection is large. Nil if a page is
+    /// corrupt.
+    static func record(of staged: StagedObject) -> [UInt8]? {
         let object = staged.entry.object
-        guard staged.isBaseSpilled, object.cellCount > 1,
-            let changes = CellChanges(from: staged.base, to: object, countMax: object.cellCount)
-        else { return object.encoded() }
-        return ObjectPatch.encode(outline: object.outline(), base: staged.base.context, changes)
+        let changes =
+            staged.isBaseSpilled && object.cellCount > 1
+            ? CellChanges(worthKeepingFrom: staged.base, to: object) : nil
+        let record =
+            changes.map {
+                ObjectPatch.encode(outline: object.outline(), base: staged.base.context, $0)
+            } ?? object.encoded()
+        return staged.isCorrupt ? nil : record
     }
 
     /// Whether the entry is still the staged object's base, so that `commit` needs no merge.
@@ -69,11 +79,12 @@ extension ReplicaStore {
         _ staged: StagedObject, to handle: CacheHandle, _ context: inout ShardContext
     ) -> Bool {
         cache.look(handle) { !$0.isWatched && $0.object.fingerprint == staged.base.fingerprint }
+            && !staged.isCorrupt && !isCorrupt(handle)
             && staged.entry.object.context.actorCount <= context.settings.contextActorsMax
             && context.clock.accepts(staged.entry.object.latestStamp, context.now)
     }
 
-    /// Stores the staged object. Returns its patch if it has one, or else its head record.
+    /// Stores the staged object. Returns what `store` does.
     ///
     /// - Parameter record: the result of `record(of:)`, if known.
     mutating func commit(
@@ -106,6 +117,7 @@ extension ReplicaStore {
     /// - Parameter object: the key's state if that is ahead of the store.
     mutating func copyForLog(_ handle: CacheHandle, as object: Object?) -> StagedObject {
         withEntry(handle) { cached in
+            let object = object.map { cached.spill?.paged?.rebased($0) ?? $0 }
             var entry = CacheEntry(key: cached.key, object: object ?? cached.object)
             (entry.usedSeconds, entry.size) = (cached.usedSeconds, cached.size)
             return StagedObject(

@@ -40,10 +40,16 @@ extension ReplicaStore {
             context.routing.unverified.watermarkMs(of: partition))
         // If clocks were set back, new writes may look older than the watermark.
         guard watermarkMs > 0, watermarkMs <= context.now.wallMs else { return }
-        let known = withObject(handle) { $0.context }
-        if delta.head.forgetEntries(untilMs: watermarkMs, notIn: known) {
-            delta = Delta(head: delta.head, headRecord: delta.head.encoded())
-        }
+        let own = copy(of: handle)
+        var rest = delta.head
+        // Most cells of a completed patch are this replica's own, and need no visit.
+        guard
+            rest.containsEvent(
+                beyond: own,
+                where: { $0.stamp.wallMs <= watermarkMs && !own.context.contains($0.dot) }),
+            rest.forgetEntries(untilMs: watermarkMs, notIn: own.context), !delta.head.isCorrupt
+        else { return }
+        delta = Delta(head: rest, headRecord: rest.isPaged ? nil : rest.encoded())
     }
 
     /// The actors of departed members that the object's context can do without.

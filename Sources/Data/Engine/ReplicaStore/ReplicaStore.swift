@@ -2,6 +2,7 @@ internal import MartletAntiEntropy
 internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
@@ -16,6 +17,12 @@ struct ReplicaStore: Sendable {
     var cache: ObjectCache
     var loads = LoadQueue()
     var cellWaiters = CellWaiters()
+    let pages: PageCache?
+    var copies = CollectionCopies()
+    var retirement = ActorRetirement()
+    var suspects = SuspectKeys()
+    var coldUntilNs: UInt64 = 0
+    var generationCount: UInt64 = 0
     var scans = RangeScans()
     var purgeCredit = PurgeCredit()
     var dots: DotSource
@@ -25,6 +32,7 @@ struct ReplicaStore: Sendable {
     var staleEntries = StaleEntries()
     var expiryTimers = ExpiryTimers()
     var expiries = RecentExpiries()
+    var accounts = BoundAccounts()
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
@@ -43,6 +51,9 @@ struct ReplicaStore: Sendable {
         dots = DotSource(settings)
         highWaterMark = TimestampHighWaterMark(earlierMs: settings.stampsUsedMs)
         cache = ObjectCache(bytesMax: settings.cacheBytesMax)
+        pages = settings.pageStorage.map {
+            PageCache($0, sizeMax: settings.cacheBytesMax / 2, limits: settings.pageLimits)
+        }
         trees = Forest(partitioning, loop: settings.shard, loops: settings.shards)
     }
 
@@ -111,9 +122,10 @@ struct ReplicaStore: Sendable {
     // MARK: Writing
 
     /// Applies a local write under a new dot, and stores it. Returns the dot and the record for the
-    /// other replicas.
+    /// other replicas, which is empty if a corrupt page has prevented the write.
     mutating func apply(
-        _ mutation: ObjectMutation, to handle: CacheHandle, _ context: inout ShardContext
+        _ mutation: ObjectMutation, to handle: CacheHandle, mayRetire: Bool = false,
+        _ context: inout ShardContext
     ) -> (record: [UInt8], dot: Dot) {
         snapshotBeforeChange(handle)
         if context.feed.isOn { noticeExpiry(of: handle, &context) }
@@ -128,6 +140,9 @@ struct ReplicaStore: Sendable {
             if injected(.setCoversNothing), case .assign(let value, _) = plain {
                 cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
                 break
+            }
+            if mayRetire, case let key = cache[handle].key {
+                retirement.apply(to: &cache[handle].object, of: key, context)
             }
             cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.now.wallMs)
         case .dynamo(let value, let seen):
@@ -158,7 +173,9 @@ struct ReplicaStore: Sendable {
         }
         prune(handle: handle, &context)
         var record = store(handle: handle, change: change, &context)
-        if Object.isOutline(record: record.span) { record = withObject(handle) { $0.encoded() } }
+        if Object.isOutline(record: record.span) {
+            record = withObject(handle) { $0.encodedForPeer() }
+        }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
     }
@@ -196,6 +213,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Adds the object to the open batch. Returns its patch if it has one, or else its head record.
+    /// Returns nothing, and undoes the change, if a page is corrupt.
     ///
     /// - Parameter given: the encoded object, if known.
     @discardableResult
@@ -206,7 +224,9 @@ struct ReplicaStore: Sendable {
         let hasCells = cache.look(handle) {
             ($0.object.needsCollections || $0.spill != nil) && !$0.isFallback
         }
-        let (head, patch) = hasCells ? storeCells(handle: handle, change, &context) : (nil, nil)
+        guard
+            let (head, patch) = hasCells ? storeCells(handle: handle, change, &context) : (nil, nil)
+        else { return [] }
         let record = head ?? given ?? cache.look(handle) { $0.object.encoded() }
         if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
         let batch = context.batches.open
@@ -222,6 +242,7 @@ struct ReplicaStore: Sendable {
         }
         cache.resize(handle, writtenBatch: evictableBatch(&context))
         var (before, after) = cache.look(handle) { $0.noteLifetime() }
+        if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
         if injected(.countsMissMerges), given != nil { after = before }
         if after != before {
             // The first change after an expiry counts it.
@@ -341,6 +362,7 @@ struct ReplicaStore: Sendable {
         }
         var rest = delta.head
         rest.dropEntries(upTo: flushStamp)
+        guard !delta.head.isCorrupt else { return .overloaded }
         return join(rest, nil, .other, handle: handle, source, &context)
     }
 
@@ -357,15 +379,23 @@ struct ReplicaStore: Sendable {
             return .diskFull
         }
         // The result must still fit in a frame.
-        guard cache.look(handle, { $0.object.canJoin(incoming) }) else { return .overloaded }
+        let isPaged = context.routing.featureLevel >= .pagedCollections
+        guard cache.look(handle, { $0.object.canJoin(incoming, isPaged: isPaged) }) else {
+            return .overloaded
+        }
         let wasPruned =
             !cache[handle].isFallback && noticeAmnesia(incoming.context, handle: handle, &context)
         if !isFetched { snapshotBeforeChange(handle) }
         cache.look(handle) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
         let expiring = context.feed.isOn ? expiringCopy(handle, &context) : nil
-        guard Self.merge(incoming, into: &cache[handle].object, nowMs: context.expiredMs) else {
-            return nil
+        let before = cache.look(handle) { incoming.isPaged || $0.spill != nil ? $0.object : nil }
+        let isChanged = Self.merge(incoming, into: &cache[handle].object, nowMs: context.expiredMs)
+        if let before, !isChanged || before.isCorrupt || incoming.isCorrupt {
+            // An equal result may be on other pages.
+            cache[handle].object = before
+            return before.isCorrupt || incoming.isCorrupt ? .overloaded : nil
         }
+        guard isChanged else { return nil }
         if cache[handle].isWatched { noteWatchedMerge(handle, by: context.settings.node) }
 
         if let expiring { noticeExpiry(of: expiring, mergedInto: handle, &context) }
@@ -374,8 +404,11 @@ struct ReplicaStore: Sendable {
         if wasPruned { renewActor(handle: handle, &context) }
         prune(handle: handle, &context)
         let isIncoming = record != nil && cache.look(handle) { $0.object == incoming }
-        store(handle: handle, given: isIncoming ? record : nil, change: change, &context)
-        return nil
+        let stored = store(
+            handle: handle, given: isIncoming ? record : nil, change: change, &context)
+        guard stored.isEmpty, let before else { return nil }
+        cache[handle].object = before
+        return .overloaded
     }
 
     /// Returns whether the object has changed.
@@ -412,10 +445,12 @@ struct ReplicaStore: Sendable {
         cache[handle].object.note(dots.fresh(pastEpochMs: knownMs, context.now))
     }
 
-    /// Replaces an unreadable record by other replicas' state. Returns the entry, pinned.
+    /// Replaces an unreadable record by other replicas' state. Returns the entry, pinned; nil
+    /// if that state is corrupt by now.
     mutating func replaceUnreadable(
         _ key: ObjectKey, _ object: Object, _ context: inout ShardContext
-    ) -> CacheHandle {
+    ) -> CacheHandle? {
+        guard !object.isCorrupt else { return nil }
         context.counters.recordsRepaired += 1
         invariant(peek(key) == nil, "a key was loaded while it was being repaired")
         let handle = cache.insert(key, object, writtenBatch: context.batches.written)
@@ -424,8 +459,10 @@ struct ReplicaStore: Sendable {
         renewActor(afterLossOf: handle, &context)
         prune(handle: handle, &context)
         discardCells(handle: handle, &context)
-        store(handle: handle, &context)
-        return handle
+        guard store(handle: handle, &context).isEmpty else { return handle }
+        unpin(handle)
+        _ = cache.evict(handle, writtenBatch: .max)
+        return nil
     }
 
     private mutating func invalidateTrees(at position: Position) {
@@ -442,6 +479,7 @@ struct ReplicaStore: Sendable {
 
     /// Stores a cached object again because its record is corrupt.
     mutating func rewrite(handle: CacheHandle, _ context: inout ShardContext) {
+        guard detachFromPages(handle, &context) else { return }
         context.counters.recordsRepaired += 1
         let position = cache[handle].key.position
         trees.each { $0.invalidate(position) }
@@ -472,6 +510,7 @@ struct ReplicaStore: Sendable {
         if injected(.treesOutlivePurge) { digest = .none }
         trees.note(key.position, name, from: digest, to: .none)
         let (before, after) = cache.look(handle) { $0.noteLifetime() }
+        if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
         vnodes.note(
             key, context.routing.partitioning, from: before, to: after,
             nowMs: context.now.wallMs, trees.whole)
@@ -502,7 +541,9 @@ struct ReplicaStore: Sendable {
         var rest = cache[handle].object
         if rest.hasValue, rest.forgetEntries(untilMs: watermarkMs, notIn: theirs.head.context) {
             let ownMs = withObject(handle) { $0.context.newestEpochMs(of: context.settings.node) }
-            if rest.eventCount == 0 {
+            let isEmpty = !rest.containsEvent { _ in true }
+            guard !isCorrupt(handle) else { return false }
+            if isEmpty {
                 purge(handle: handle, &context)
             } else {
                 dots.notePurged(ownEpochMs: ownMs)
@@ -510,9 +551,11 @@ struct ReplicaStore: Sendable {
                 store(handle: handle, &context)
             }
         }
-        // If the merge is refused, anti-entropy repeats it.
-        if !theirs.head.isUnknown { _ = merge(theirs, into: handle, .pushed, &context) }
-        return true
+        // Anti-entropy repeats a merge that is refused, and brings the cells of an outline.
+        if !theirs.head.isUnknown, theirs.head.cellGeneration == nil {
+            _ = merge(theirs, into: handle, .pushed, &context)
+        }
+        return !isCorrupt(handle)
     }
 
     // MARK: Overwrites and fallback copies
@@ -578,6 +621,7 @@ struct ReplicaStore: Sendable {
 
     /// Resets the in-memory state when the open batch deletes all of the shard's data.
     mutating func dropAll(_ context: inout ShardContext) {
+        dropCopies(&context) { _ in true }
         emptyCache()
         emptyTrees()
         vnodes.dropAll(context.routing.partitioning, batch: context.batches.open)
@@ -595,6 +639,8 @@ struct ReplicaStore: Sendable {
 
     /// Resets the trees and counts of partitions whose records are deleted in this batch.
     mutating func forget(_ partitions: [PartitionID], _ context: inout ShardContext) {
+        let partitioning = context.routing.partitioning
+        dropCopies(&context) { partitions.contains(partitioning.partition(of: $0.key.position)) }
         for partition in partitions {
             trees.each { $0.drop(partition) }
             vnodes.drop(partition, context.routing.partitioning, batch: context.batches.open)
@@ -614,6 +660,7 @@ struct ReplicaStore: Sendable {
     }
 
     mutating func noteWritten(_ batch: UInt64) {
+        pages?.noteWritten(batch)
         vnodes.noteWritten(batch, lastLoad: loads.lastNumber)
     }
 

@@ -65,6 +65,7 @@ extension ReplicaStore {
     /// The disk has lost records of the partition, which the cache would hide.
     mutating func noteRecordsLost(_ partition: PartitionID, _ context: ShardContext) {
         staleEntries.add(partition, upTo: context.batches.written, cache)
+        accounts.invalidate(partition)
     }
 
     /// The object in `handle` is about to be replaced, which subtracts its digest from the trees.

@@ -49,7 +49,7 @@ struct EarlyMessages: Sendable {
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
-            .handedOver, .wait,
+            .handedOver, .wait, .bound,
             .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             return false
         }
@@ -100,7 +100,7 @@ extension PeerMessage {
                 0
             }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
-            .wait, .cellsWanted, .execute, .wrote,
+            .wait, .bound, .cellsWanted, .execute, .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

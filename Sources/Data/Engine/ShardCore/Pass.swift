@@ -101,7 +101,7 @@ extension ShardEffect {
             .keyChanged(_, let hold):
             hold
         case .write, .heldBack, .waitNotice, .requestSync, .hintNotice, .describe, .horizonMoved,
-            .peerTimedOut, .recoverTransaction:
+            .peerTimedOut, .recoverTransaction, .sendToShard:
             .none
         }
     }

@@ -21,6 +21,7 @@ struct ShardContext: Sendable {
     var work: WorkMeter
     var pacer = Pacer()
     var branchBudget = BranchBudget()
+    var replySources = ReplySources()
     var effects: [ShardEffect] = []
     var notices = NoticeCount()
     /// Counts the passes of the event loop.
@@ -30,6 +31,7 @@ struct ShardContext: Sendable {
     var isSpaceExhausted = false
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
+    var bounds = ShardBounds()
     private var timeouts = PeerTimeouts()
 
     init(_ settings: ShardSettings, _ routing: Routing) {
@@ -55,6 +57,14 @@ struct ShardContext: Sendable {
     func isOrdered(_ key: ObjectKey) -> Bool {
         routing.featureLevel >= .orderedMode
             && routing.keyspaces.mode(of: key.bytes) ?? settings.mode != .available
+    }
+
+    var usesPages: Bool { routing.featureLevel >= .pagedCollections && settings.pageStorage != nil }
+
+    /// A collection that is not paged must fit a peer frame, with room for merges.
+    var collectionSizeMax: Int {
+        routing.featureLevel >= .pagedCollections
+            ? settings.collectionSizeMax : min(settings.collectionSizeMax, 320 << 20)
     }
 
     // MARK: Time

@@ -50,6 +50,7 @@ public struct ShardCounters: Sendable, Equatable {
     /// Unreadable records that were repaired.
     public var recordsRepaired: UInt64 = 0
     public var expirations: UInt64 = 0
+    public var evictions: UInt64 = 0
     public var overloads: UInt64 = 0
     public var lateDrops: UInt64 = 0
     /// Commands on large values that waited for another pass.

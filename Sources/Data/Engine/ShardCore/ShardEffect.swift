@@ -31,6 +31,8 @@ public enum ShardEffect: Sendable {
     ///
     /// - Parameter by: nil when it is not about a key.
     case send(NodeNumber, PeerMessage, by: PlacementView?, after: Hold)
+    /// To another shard of this node, as `shardReported`.
+    indirect case sendToShard(Int, BoundMessage)
     /// On a connection that a peer opened.
     case answer(LinkID, PeerMessage, after: Hold)
     /// Start an fsync now: something waits for one that the policy would not start soon.

@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletObjects
 public import MartletPlacement
 
 /// The identity, limits and settings of one shard.
@@ -29,8 +30,15 @@ public struct ShardSettings: Sendable {
     public var collectionSizeMax = 320 << 20
     /// The most bytes that the strings of one reply may have.
     public var replySizeMax = 64 << 20
-    /// A collection with more cells gets a record for each.
+    /// A larger reply is streamed, in parts of about this size.
+    package var replyPartSize = 512 << 10
+    /// A collection with more cells is not stored in its head record.
     package var inlineCellsMax = 32
+    /// Without it, large collections are stored as below feature level 4.
+    public var pageStorage: (any PageStorage)?
+    package var pageLimits = PageLimits()
+    /// A collection with so many actors of earlier runs starts an `ActorRetirement`.
+    package var replacedActorsMax = 2
     /// Actor epochs from before this, in ms, are not continued.
     public var trustHorizonMs: UInt64
     /// Actor epochs do not exceed this, in ms, until `epochCeilingRaised`.

@@ -53,6 +53,7 @@ extension ClientSession {
         if reason != .blocked { stream.pauseReading() }
         if !state.isDeferred { input.parser.releaseCommand() }
         if reason == .unreadReplies { awaitReader() }
+        if !streaming.isEmpty { continueStreaming() }
     }
 
     /// Reading is suspended again at once if a reason remains.
@@ -69,7 +70,10 @@ extension ClientSession {
     private static let unreadSecondsMax = 60
 
     /// Bytes of replies that the client has not read.
-    var unreadBytes: Int { output.count + (output.queuedBytesBound > 0 ? stream.queuedBytes : 0) }
+    var unreadBytes: Int {
+        output.count + streaming.pushes.count
+            + (output.queuedBytesBound > 0 ? stream.queuedBytes : 0)
+    }
 
     @inline(__always)
     private var isWindowFull: Bool {

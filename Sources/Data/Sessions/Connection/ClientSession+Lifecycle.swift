@@ -62,6 +62,7 @@ extension ClientSession {
         }
         orphanedPlans += pending.plans.filter { $0.plan.outlivesClient }
         pending.abandon()
+        abandonStreaming()
         startHeldCommands()
         output.discard()
         desk.removeMonitor(self)
@@ -93,6 +94,7 @@ extension ClientSession {
             closeWhenAnswered()
         }
         tellOfRing()
+        if !streaming.isEmpty { maintainStreaming() }
         if quietSeconds > 0 { releaseSpareCapacity() }
         if hasStoppedReading { return abortForUnreadReplies() }
         if !state.isOpen, quietSeconds >= Self.closingSecondsMax { stream.close() }

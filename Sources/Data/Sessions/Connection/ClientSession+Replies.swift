@@ -6,6 +6,9 @@ public import MartletRESP
 extension ClientSession {
     /// Takes the reply to one of this session's requests.
     public func complete(_ sequence: UInt32, _ reply: Reply) {
+        if case .push = reply, let handle = ReplyHandle(reply) {
+            return beginStreaming(sequence, from: handle)
+        }
         switch pending.complete(sequence, reply) {
         case .isNext: writeReadyReplies()
         case .waits(let bytes): if bytes > SessionOutput.batchBytesMax { updateMemoryUsage() }
@@ -64,6 +67,7 @@ extension ClientSession {
         }
         if !state.isOpen, pending.isEmpty { finish() }
         if !transaction.held.isEmpty { startHeldCommands() }
+        if !streaming.isEmpty { continueStreaming() }
     }
 
     /// A reply can hold one string many times, and so be far larger once it is encoded.
@@ -88,6 +92,7 @@ extension ClientSession {
         }
         if case .error(let text) = reply { desk.statistics.noteError(text) }
         switch options.replyMode {
+        case _ where streaming.isInsideReply: endStreamedReply()
         case .off, .skipThis: break
         case .on, .skipNext:
             if output.append(reply, options.encoder) > SessionOutput.batchBytesMax { send() }
@@ -99,6 +104,7 @@ extension ClientSession {
 
     /// Writes a message that answers no command. The limits on unread replies apply to it.
     func push(_ message: Reply) {
+        guard !streaming.isInsideReply else { return deferPush(message) }
         output.append(push: message, options.encoder)
         if output.count > SessionOutput.batchBytesMax { send() }
         markDirty()
@@ -121,5 +127,6 @@ extension ClientSession {
         output.resetWindow()
         updateMemoryUsage()
         if state.isOpen { resumeReading() }
+        if !streaming.isEmpty { continueStreaming() }
     }
 }

@@ -37,6 +37,7 @@ public final class ClientSession {
     var schedule = SessionSchedule()
     var activity: SessionActivity
     var drain = SessionDrain()
+    var streaming = SessionStreaming()
     var subscriptions = SessionSubscriptions()
     /// Messages that wait for the next reply.
     var heldMessages: [Reply] = []
@@ -254,7 +255,7 @@ public final class ClientSession {
                 .waiting, .request(request), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)
             if isFrequency { return submitFrequency(of: request, sequence) }
-            submit(request, sequence)
+            submit(request, sequence, mayStream: mayStream(request.operation))
         case .plan(let plan): start(command: plan, input.parser, size: input.parser.commandSize)
         case .session(let id, let arguments):
             schedule.longCommandStartNs = desk.loop.readMonotonicNs()
@@ -269,13 +270,14 @@ public final class ClientSession {
     }
 
     /// Sends one request to the shard of its key.
-    func submit(_ request: KeyRequest, _ sequence: UInt32) {
+    func submit(_ request: KeyRequest, _ sequence: UInt32, mayStream: Bool = false) {
         let key = ObjectKey(request.key, in: request.database ?? options.database)
         let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
         var routed = Request(
             origin: .client(number.rawValue), key: key, operation: request.operation,
             consistency: options.quorums.resolve(request, desk))
         routed.stableSinceNs = request.stableSinceNs
+        routed.mayStream = mayStream
         host.submit(consume routed)
     }
 

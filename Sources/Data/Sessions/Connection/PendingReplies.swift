@@ -193,6 +193,13 @@ struct PendingReplies {
         forgetReplies(of: progress)
     }
 
+    /// Takes a period that was spent at the client's pace out of all commands' latencies.
+    mutating func excludeTime(sinceNs: UInt64, nowNs: UInt64) {
+        for index in head..<commands.count {
+            commands[index].startedNs = min(nowNs, commands[index].startedNs + nowNs - sinceNs)
+        }
+    }
+
     mutating func forgetReplies(of progress: PlanProgress) {
         bytes -= exchange(&progress.bytes, with: 0)
     }

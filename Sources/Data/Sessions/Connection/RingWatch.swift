@@ -18,7 +18,7 @@ extension ClientSession {
     /// takes, and not while the client leaves other things unread.
     func tellOfRing() {
         guard let told = options.ringWatch, options.encoder.version == .three, state.isOpen,
-            stream.queuedBytes == 0
+            stream.queuedBytes == 0, !streaming.isInsideReply
         else { return }
         let current = RingWatch(desk.host)
         guard current != told else { return }

@@ -65,6 +65,9 @@ struct SessionOutput {
 
     // MARK: Back pressure
 
+    /// Keeps a pipeline of large reads from holding more than a few dozen snapshots.
+    mutating func expectStreamedReplies() { expectedReplySize = max(expectedReplySize, 512 << 10) }
+
     mutating func setLimit(_ limit: Int) { quarterLimit = limit / 4 }
 
     /// Whether one more command may start while `count` replies of the expected size are to come.

@@ -33,6 +33,8 @@ public protocol ClientHost: AnyObject {
     func intents(of id: TransactionID) -> [TransactionDecision.Write]
     /// Reads a page of this node's own records, on a worker.
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
+    /// Passes the request to this loop's shard, and runs the resulting work on a worker.
+    func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void)
     /// Counts the keys of the partitions that this node leads.
     func countHeld(_ done: @escaping (KeyCount) -> Void)
 

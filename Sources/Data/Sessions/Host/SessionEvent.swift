@@ -13,6 +13,8 @@ public enum SessionEvent {
     case closedUnread(bytes: Int)
     case closedSlowMonitor
     case closedSlowSubscriber
+    /// The rest of a streamed reply cannot be read.
+    case closedInsideReply
     case evicted(bytes: Int)
 
     case notAtomic(reason: String)

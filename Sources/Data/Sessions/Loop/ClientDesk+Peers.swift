@@ -1,3 +1,4 @@
+internal import MartletCommands
 public import MartletEssentials
 internal import MartletMembership
 public import MartletRESP
@@ -23,6 +24,8 @@ extension ClientDesk {
             feed.serve(request, from: node, done)
         } else if let request = ClientRequest(words: words) {
             request.serve(on: self, isRemote: true, done: done)
+        } else if let request = ReplySourceRequest(arguments: words) {
+            serve(request, done: done)
         } else if let renewal = LeaseRenewal(words: words) {
             renewal.apply(on: self.node)
             done(.ok)

@@ -209,7 +209,10 @@ final class Driver {
             return restart()
         }
         // A limit would be exceeded again.
-        guard line.code == "ERR" || group.first.failures > Transaction.failuresMax else {
+        guard
+            line.code == "ERR" || line.code == "OOM"
+                || group.first.failures > Transaction.failuresMax
+        else {
             return restart()
         }
         end(.error(error == TransactionStep.lost ? "TRYAGAIN" : line.code, .notDone, line.message))

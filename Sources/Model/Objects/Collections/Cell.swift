@@ -2,7 +2,8 @@ internal import MartletCausality
 internal import MartletEssentials
 internal import MartletHashing
 
-/// What one write event left in a cell. Only its timestamp can change afterwards.
+/// What one write event left in a cell. Only its timestamp can change afterwards, and it
+/// can take in the runs of retired actors.
 struct CellEntry: Sendable, Equatable {
     enum Role: Sendable, Equatable {
         /// An assignment, with the state of each run of increments that it superseded.
@@ -119,7 +120,7 @@ struct Cell: Sendable, Equatable {
         if let entry = decisive { return entry.bytes }
         let base = winner?.bytes ?? FixedDecimal.zero.text
         guard var sum = try? FixedDecimal(parsing: base) else { return base }
-        forEachRun { run, superseded in
+        forEachRun { _, run, superseded in
             let rest = run.amount.decimal.saturatingDifference(superseded.amount.decimal)
             sum = sum.saturatingSum(rest)
         }
@@ -129,7 +130,7 @@ struct Cell: Sendable, Equatable {
     var score: Double {
         if let entry = decisive { return entry.score }
         var sum = winner?.score ?? 0
-        forEachRun { run, superseded in sum += run.score - superseded.score }
+        forEachRun { _, run, superseded in sum += run.score - superseded.score }
         return sum.isNaN ? winner?.score ?? 0 : sum
     }
 
@@ -155,7 +156,7 @@ struct Cell: Sendable, Equatable {
     }
 
     /// Visits each run with its superseded part, in dot order, so that all replicas round alike.
-    private func forEachRun(_ body: (Run, _ superseded: Run) -> Void) {
+    func forEachRun(_ body: (CellEntry, Run, _ superseded: Run) -> Void) {
         let marks = marks
         for entry in entries {
             guard let run = entry.run else { continue }
@@ -165,7 +166,7 @@ struct Cell: Sendable, Equatable {
             }
             guard latest?.dot == entry.dot else { continue }
             let mark = marks.first { $0.dot.actor == entry.dot.actor && $0.run.start == run.start }
-            body(run, mark?.run ?? Run(start: run.start))
+            body(entry, run, mark?.run ?? Run(start: run.start))
         }
     }
 }

@@ -9,6 +9,24 @@ extension CellTable {
         case neither(Cell)
     }
 
+    /// The changes that turn one side into the join. Beyond a size they are only counted, since the
+    /// other side usually needs far fewer.
+    private struct Corrections {
+        var sizeMax = 64 << 10
+        var items = PackedItems()
+        var count = 0
+        var size = 0
+
+        var isComplete: Bool { items.count == count }
+
+        mutating func replace(_ old: PackedItem?, by new: PackedItem?) {
+            count += 1
+            size += CellTable.entryOverhead + (new?.payloadRange.count ?? 0)
+            guard size <= sizeMax else { return }
+            if let new { items.append(new) } else if let old { items.appendName(of: old) }
+        }
+    }
+
     /// The join of two tables of one type, in time proportional to their difference.
     ///
     /// An entry survives if both sides hold it, or if the side without it has not seen its dot.
@@ -30,10 +48,16 @@ extension CellTable {
             }
         }
         var result =
-            if other.count < count / 8, otherContext.includes(context) {
+            if isOfOtherFile(than: other), context.ordering(to: otherContext) == .before {
+                other
+            } else if isOfOtherFile(than: other), context.ordering(to: otherContext) == .after {
+                self
+            } else if other.count < count / 8, otherContext.includes(context) {
                 other.joinedCells(otherContext, superseding: self, context)
             } else if count < other.count / 8, context.includes(otherContext) {
                 joinedCells(context, superseding: other, otherContext)
+            } else if count < other.count / 8 {
+                other.joinedCells(otherContext, with: self, context)
             } else {
                 joinedCells(context, with: other, otherContext)
             }
@@ -41,26 +65,57 @@ extension CellTable {
         return result
     }
 
+    /// Such tables share no nodes, so comparing them reads all pages. If one has seen more than the
+    /// other, they can differ only by what expired without an event, which anti-entropy finds
+    /// later.
+    private func isOfOtherFile(than other: CellTable) -> Bool {
+        guard let mine = cells.pages?.file, let theirs = other.cells.pages?.file else {
+            return false
+        }
+        return mine.id != theirs.id
+    }
+
     private func joinedCells(
         _ context: CausalContext, with other: CellTable, _ otherContext: CausalContext
     ) -> CellTable {
-        var (changes, isTheirs) = (PackedItems(), true)
-        cells.forEachDifference(to: other.cells) { mine, theirs in
+        var (toMine, toTheirs) = (Corrections(), Corrections())
+        func correct(_ mine: PackedItem?, _ theirs: PackedItem?) -> Bool {
             switch join(mine, context, theirs, otherContext) {
-            case .mine: isTheirs = false
-            case .theirs:
-                if let theirs { changes.append(theirs) }
-                if theirs == nil, let mine { changes.appendName(of: mine) }
+            case .mine: toTheirs.replace(theirs, by: mine)
+            case .theirs: toMine.replace(mine, by: theirs)
             case .neither(let cell):
-                isTheirs = false
-                changes.append(cell, type: type)
+                var items = PackedItems()
+                items.append(cell, type: type)
+                toMine.replace(mine, by: items[0])
+                toTheirs.replace(theirs, by: items[0])
             }
             return true
         }
+        // What a fallback node has written without knowing the key can remove none of its cells.
+        let isAddition =
+            other.count < count / 8 && otherContext.exceptions.isEmpty
+            && otherContext.entries.allSatisfy { context.highestCounter(of: $0.actor) == 0 }
+        if isAddition {
+            (toMine, toTheirs.count) = (Corrections(sizeMax: .max), count)
+            other.cells.forEach(in: other.cells.indices) {
+                _ = correct(cells.find(key: $0.key, name: $0.name).item, $0)
+            }
+        } else {
+            cells.forEachDifference(to: other.cells, correct)
+        }
         // One side usually has it all, including the index.
-        guard !isTheirs else { return other }
-        var result = self
-        result.apply(changes: changes)
+        let startsFromTheirs =
+            toTheirs.count == 0 || !isAddition && !toMine.isComplete && toTheirs.size < toMine.size
+        if !(startsFromTheirs ? toTheirs : toMine).isComplete {
+            toMine = Corrections(sizeMax: startsFromTheirs ? 0 : .max)
+            toTheirs = Corrections(sizeMax: startsFromTheirs ? .max : 0)
+            cells.forEachDifference(to: other.cells, correct)
+        }
+        guard !cells.isCorrupt, !other.cells.isCorrupt else { return self }
+        var result = startsFromTheirs ? other : self
+        if toTheirs.count > 0 {
+            result.apply(changes: (startsFromTheirs ? toTheirs : toMine).items)
+        }
         return result
     }
 
@@ -80,7 +135,7 @@ extension CellTable {
             }
         }
         var result = self
-        result.apply(changes: changes)
+        if !other.cells.isCorrupt { result.apply(changes: changes) }
         return result
     }
 
@@ -112,7 +167,9 @@ extension CellTable {
         zipSorted(left?.entries ?? none, right?.entries ?? none, by: { $0.precedes($1) }) {
             mine, theirs in
             if let mine, let theirs {
-                entries.append(mine.stamp <= theirs.stamp ? mine : theirs)
+                var entry = theirs.isFolded && !mine.isFolded ? theirs : mine
+                entry.stamp = min(mine.stamp, theirs.stamp)
+                entries.append(entry)
             } else if let entry = mine ?? theirs,
                 !(mine == nil ? leftContext : rightContext).contains(entry.dot)
             {

@@ -6,21 +6,25 @@ extension CellTable {
     static let orderLimit: UInt64 = 1 << 62
 
     /// Applies `edits`, and removes the fields that have expired.
-    mutating func apply(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
+    ///
+    /// - Parameter retiring: the context, if it has retired actors.
+    mutating func apply(
+        _ edits: Edits, _ event: WriteEvent, nowMs: UInt64, retiring: CausalContext? = nil
+    ) {
         if totals.expiringCount > 0 { self = live(nowMs: nowMs) }
         switch edits {
-        case .hash(let edits): apply(edits, event)
+        case .hash(let edits): apply(edits, event, retiring: retiring)
         case .set(let edits): apply(edits, event)
-        case .sortedSet(let edits): apply(edits, event)
+        case .sortedSet(let edits): apply(edits, event, retiring: retiring)
         case .list(let edits):
             if edits.count > 1, let removals = removals(of: edits) {
                 apply(changes: removals)
             } else {
-                for edit in edits { apply(edit, event) }
+                for edit in edits where !cells.isCorrupt { apply(edit, event) }
             }
         case .stream(let edits):
             for range in edits.removedRanges {
-                let ranks = rank(of: range.start)..<rank(of: range.end)
+                let ranks = ranks(from: range.start, to: range.end)
                 if !ranks.isEmpty { replace(ranks, with: PackedItems()) }
             }
             apply(edits.writes, event)
@@ -37,7 +41,9 @@ extension CellTable {
         setTypeEntries([event])
     }
 
-    private mutating func apply(_ edits: [some CellEdit], _ event: WriteEvent) {
+    private mutating func apply(
+        _ edits: [some CellEdit], _ event: WriteEvent, retiring: CausalContext? = nil
+    ) {
         let firstOrder = min(totals.orderMax + 1, Self.orderLimit - UInt64(edits.count))
         var probes = edits.indices.map {
             (offset: $0, cell: Cell(name: edits[$0].name, type: type))
@@ -55,6 +61,7 @@ extension CellTable {
                 edits[offset].apply(to: &cell, event, order: firstOrder + UInt64(offset))
                 next += 1
             } while next < probes.count && probes[next].cell.name == cell.name
+            if let retiring { cell.foldRetiredActors(in: retiring, after: event.dot) }
             changes.append(cell, type: type)
         }
         apply(changes: changes)

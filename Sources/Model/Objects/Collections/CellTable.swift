@@ -40,6 +40,10 @@ struct CellTable: Sendable, Equatable {
         setTypeEntries(typeEntries)
     }
 
+    init(_ type: CollectionType, pages: PageVersion) {
+        self.init(type, cells: PackedTree(pages: pages), index: PackedTree(pages: pages))
+    }
+
     static func == (left: CellTable, right: CellTable) -> Bool {
         left.type == right.type && left.typeEntries == right.typeEntries && left.hasCells(of: right)
     }
@@ -65,7 +69,13 @@ struct CellTable: Sendable, Equatable {
         return count == 0 ? 0 : index[count - 1].key
     }
 
-    /// About the bytes that it takes in memory.
+    /// Whether so many of its cells may be copied into a new table in memory.
+    func mayRebuild(keeping kept: Int) -> Bool {
+        guard let limits = cells.pages?.file.cache.limits, count > 0 else { return true }
+        return kept * (totals.encodedSize / count) <= 4 * limits.residentSizeMax
+    }
+
+    /// About the bytes that all of it would take in memory.
     var memorySize: Int {
         let overhead = PackedItems.overhead + 8
         let nameSize = index.isEmpty ? 0 : totals.encodedSize / count / 2
@@ -100,7 +110,10 @@ struct CellTable: Sendable, Equatable {
     ///
     /// - Parameter changes: sorted, without repetition.
     mutating func apply(changes: PackedItems) {
-        guard changes.count <= 8 + count / 8 else { return rebuild(with: changes) }
+        guard !cells.isCorrupt else { return }
+        guard changes.count <= 8 + count / 8 || !mayRebuild(keeping: count - changes.count) else {
+            return rebuild(with: changes)
+        }
         for place in changes.indices {
             let change = changes[place]
             let (rank, old) = cells.find(key: change.key, name: change.name)
@@ -116,13 +129,17 @@ struct CellTable: Sendable, Equatable {
     /// Replaces the cells at `ranks`. The caller keeps the order.
     mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
         invariant(outline == nil, "an outline was changed")
+        guard !cells.isCorrupt else { return }
         let hasIndex = type == .sortedSet || type == .hash
-        guard ranks.count + (hasIndex ? new.count : 0) <= 8 + count / (hasIndex ? 8 : 2) else {
+        guard
+            ranks.count + (hasIndex ? new.count : 0) <= 8 + count / (hasIndex ? 8 : 2)
+                || !mayRebuild(keeping: count - ranks.count)
+        else {
             var builder = CellTableBuilder(type)
             cells.forEach(in: 0..<ranks.lowerBound) { builder.append($0) }
             for place in new.indices { builder.append(new[place]) }
             cells.forEach(in: ranks.upperBound..<count) { builder.append($0) }
-            self = builder.finish(typeEntries: typeEntries)
+            self = builder.finish(typeEntries: typeEntries, pages: cells.pages)
             return
         }
         let old = cells
@@ -131,7 +148,9 @@ struct CellTable: Sendable, Equatable {
             totals.remove(facts.totals)
             guard let key = facts.indexKey else { return }
             let (rank, found) = index.find(key: key, name: item.name)
-            invariant(found != nil, "a cell is missing from the index")
+            guard found != nil else {
+                return invariant(old.isCorrupt, "a cell is missing from the index")
+            }
             index.replace(rank..<rank + 1, with: PackedItems())
         }
         cells.replace(ranks, with: new)
@@ -160,12 +179,16 @@ struct CellTable: Sendable, Equatable {
             builder.append(item)
         }
         while next < changes.count { takeChange() }
-        self = builder.finish(typeEntries: typeEntries)
+        self = builder.finish(typeEntries: typeEntries, pages: cells.pages)
     }
 
     mutating func setTypeEntries(_ events: [WriteEvent]) {
         typeEntries = events
         for event in events { totals.note(event.stamp) }
+    }
+
+    mutating func setStampBounds(_ other: CellTotals) {
+        (totals.earliestStamp, totals.latestStamp) = (other.earliestStamp, other.latestStamp)
     }
 
     // MARK: Events
@@ -176,12 +199,17 @@ struct CellTable: Sendable, Equatable {
         let typeEntries = typeEntries.compactMap { event in
             transform(event).map { WriteEvent(dot: event.dot, stamp: $0) }
         }
-        var builder = CellTableBuilder(type)
+        var (changes, bounds) = (PackedItems(), CellTotals())
         cells.forEach(in: cells.indices) { item in
-            guard containsEvent(in: item, where: { transform($0) != $0.stamp }) else {
-                return builder.append(item)
+            var isChanged = false
+            _ = containsEvent(in: item) { event in
+                let stamp = transform(event)
+                if let stamp { bounds.note(stamp) }
+                if stamp != event.stamp { isChanged = true }
+                return false
             }
-            var (cell, mapped) = (Cell(item, type: type), PackedItems())
+            guard isChanged else { return }
+            var cell = Cell(item, type: type)
             cell.entries = InlineFirst(
                 cell.entries.compactMap { entry in
                     transform(WriteEvent(dot: entry.dot, stamp: entry.stamp)).map {
@@ -190,10 +218,13 @@ struct CellTable: Sendable, Equatable {
                         return entry
                     }
                 })
-            mapped.append(cell, type: type)
-            if !cell.entries.isEmpty { builder.append(mapped[0]) }
+            changes.append(cell, type: type)
         }
-        return builder.finish(typeEntries: typeEntries)
+        var table = self
+        table.apply(changes: changes)
+        table.setStampBounds(bounds)
+        table.setTypeEntries(typeEntries)
+        return table
     }
 
     /// An outline shows only its type entries.

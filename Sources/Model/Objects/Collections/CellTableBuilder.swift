@@ -38,9 +38,9 @@ struct CellTableBuilder: Sendable {
         facts.appendIndex(of: item, to: &index)
     }
 
-    func finish(typeEntries: [WriteEvent]) -> CellTable {
+    func finish(typeEntries: [WriteEvent], pages: PageVersion? = nil) -> CellTable {
         CellTable(
-            type, typeEntries: typeEntries, cells: PackedTree(items),
-            index: PackedTree(index.sorted()), totals: totals)
+            type, typeEntries: typeEntries, cells: PackedTree(items, pages: pages),
+            index: PackedTree(index.sorted(), pages: pages), totals: totals)
     }
 }

@@ -75,18 +75,23 @@ struct CellFacts {
 
     /// For an item that was validated before.
     init(_ item: PackedItem, type: CollectionType) {
-        do {
-            try self.init(item, type: type, within: nil)
-        } catch {
-            fatalError("a cell in memory cannot be decoded: \(error)")
+        if let facts = try? CellFacts(item, type: type, within: nil) {
+            self = facts
+        } else {
+            invariant(
+                item.payload == PackedTree.Node.placeholderBody[...],
+                "a cell in memory cannot be decoded")
+            self.init()
         }
     }
+
+    private init() {}
 
     /// Appends the item's index entry, if it has one.
     func appendIndex(of item: PackedItem, to items: inout PackedItems) {
         guard let indexKey else { return }
         let bytes = item.bytes
-        items.append(key: indexKey, name: bytes.span.extracting(item.nameRange)) {
+        items.append(key: indexKey, name: bytes.span.extracting(item.nameRange), hashesKey: true) {
             if isNegativeZero { $0.append(1) }
         }
     }

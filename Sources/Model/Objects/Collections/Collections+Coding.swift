@@ -3,8 +3,9 @@ internal import MartletEssentials
 
 // The collections of a head record. On disk and on the wire. Never reorder or reuse.
 //
-//     u8       flags: 1 found expired
+//     u8       flags: 1 found expired, 2 paged (an outline, from feature level 4 on)
 //     u64      in an outline: the generation of the cell records; 0 on the wire
+//     varint   if paged: the number of deltas
 //     varint   number of tables, ascending by type
 //       u8     type: see `CollectionType`
 //       varint number of type entries, ascending by dot; each an event
@@ -17,9 +18,10 @@ internal import MartletEssentials
 
 extension Collections {
     /// - Parameter generation: nil for a whole record.
-    func encode(into bytes: inout [UInt8], outlining generation: UInt64?) {
-        bytes.append(isExpired ? 1 : 0)
+    func encode(into bytes: inout [UInt8], outlining generation: UInt64?, deltaCount: Int?) {
+        bytes.append((isExpired ? 1 : 0) | (deltaCount == nil ? 0 : 2))
         if let generation { bytes.appendLittleEndian(generation) }
+        if let deltaCount { bytes.appendVarint(UInt64(deltaCount)) }
         bytes.appendVarint(UInt64(tables.count))
         for table in tables {
             bytes.append(table.type.rawValue)
@@ -45,10 +47,11 @@ extension Collections {
     ) throws(DecodingError) {
         self.init()
         let flags = try reader.readByte()
-        guard flags <= 1 else { throw .invalid("collection flags") }
+        guard flags <= (isOutline ? 3 : 1) else { throw .invalid("collection flags") }
         guard !context.isEmpty else { throw .invalid("collection without a context") }
-        isExpired = flags == 1
+        isExpired = flags & 1 == 1
         if isOutline { generation = try reader.readLittleEndian(UInt64.self) }
+        if flags & 2 != 0 { deltaCount = try reader.readSize() }
         for _ in 0..<(try reader.readCount(max: CollectionType.allCases.count)) {
             guard let type = CollectionType(rawValue: try reader.readByte()),
                 tables.last.map({ $0.type.rawValue < type.rawValue }) ?? true
@@ -122,8 +125,10 @@ extension CellTable {
 }
 
 extension ByteReader {
-    fileprivate mutating func readSize() throws(DecodingError) -> Int {
-        guard let size = Int32(exactly: try readVarint()) else { throw .invalid("outline") }
+    /// A number that is small enough to be added up.
+    mutating func readSize() throws(DecodingError) -> Int {
+        let size = try readVarint()
+        guard size < 1 << 44 else { throw .invalid("size") }
         return Int(size)
     }
 }

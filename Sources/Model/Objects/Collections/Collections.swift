@@ -8,6 +8,7 @@ struct Collections: Sendable, Equatable {
         var tables: [CellTable] = []
         var isExpired = false
         var generation: UInt64?
+        var deltaCount: Int?
     }
 
     /// Exactly one element: a copy-on-write box of the size of a pointer.
@@ -32,7 +33,20 @@ struct Collections: Sendable, Equatable {
         set { storage[0].generation = newValue }
     }
 
-    var payloadSize: Int { tables.reduce(0) { $0 + $1.totals.payloadSize } }
+    /// Set only in the outline of a `PagedCollection`.
+    var deltaCount: Int? {
+        get { storage[0].deltaCount }
+        set { storage[0].deltaCount = newValue }
+    }
+
+    var payloadSize: Int { sum { $0.totals.payloadSize } }
+
+    /// By index, which copies no table.
+    @inline(__always)
+    func sum(_ term: (borrowing CellTable) -> Int) -> Int {
+        let tables = tables
+        return tables.indices.reduce(0) { $0 + term(tables[$1]) }
+    }
 
     var latestStamp: Timestamp { tables.reduce(.zero) { max($0, $1.totals.latestStamp) } }
 
@@ -73,8 +87,8 @@ struct Collections: Sendable, Equatable {
 
     /// An outline loses a table only as a whole.
     mutating func removeAll(upTo stamp: Timestamp) {
-        guard generation == nil else { return tables.removeAll { $0.totals.latestStamp <= stamp } }
-        removeAll { $0.stamp <= stamp }
+        tables.removeAll { $0.totals.latestStamp <= stamp }
+        if generation == nil { removeAll { $0.stamp <= stamp } }
     }
 
     /// Gives each entry the timestamp that `transform` returns, and drops it for nil.

@@ -8,7 +8,7 @@ extension Object {
     /// Whether the object's record needs the feature level of collections.
     public var needsCollections: Bool { collections != nil }
 
-    /// Whether an element write is allowed. A collection's actors are never pruned, and half of
+    /// Whether an element write is allowed. A collection's actors are not pruned, and half of
     /// what a context can hold is kept for merges and for the deletion that frees the key.
     public var hasRoomForElementWrite: Bool {
         context.actorCount < CausalContext.actorsDecodedMax / 2
@@ -168,7 +168,8 @@ extension Object {
 
     /// Applies `edits` to the only table.
     private mutating func fill(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
-        collections?.tables[0].apply(edits, event, nowMs: nowMs)
+        collections?.tables[0].apply(
+            edits, event, nowMs: nowMs, retiring: context.hasRetiredActors ? context : nil)
         if collections?.tables[0].hasElements == false { dropEntries() }
     }
 
@@ -238,7 +239,9 @@ extension Object {
         func isOld(_ dot: Dot, _ stamp: Timestamp) -> Bool {
             stamp.wallMs <= untilMs && !known.contains(dot)
         }
-        guard containsEvent(where: { isOld($0.dot, $0.stamp) }) else { return false }
+        guard !known.includes(context), containsEvent(where: { isOld($0.dot, $0.stamp) }) else {
+            return false
+        }
         var withdrawn = events.filter { isOld($0.dot, $0.stamp) }.map(\.dot)
         // A run's earlier increments are in its entry and nowhere else.
         for entry in entries where isOld(entry.dot, entry.stamp) {
@@ -263,7 +266,9 @@ extension Object {
             guard rest.context.isDecodable else { return false }
         }
         let context = rest.context
-        rest.covered.removeAll { context.counter(of: $0.actor) < $0.counter }
+        rest.covered.removeAll {
+            context.counter(of: $0.actor) < $0.counter && !context.isRetired($0.actor)
+        }
         self = context.isEmpty ? Object() : rest
         return true
     }

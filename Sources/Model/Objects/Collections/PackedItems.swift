@@ -1,10 +1,11 @@
+internal import MartletCausality
 internal import MartletEssentials
 internal import MartletHashing
 
 /// One item of a `PackedItems`. Items sort by key and then by name.
 struct PackedItem: Sendable {
     let key: UInt64
-    /// Of the name and the payload.
+    /// Of the name and the payload, and in an index also of the key.
     let hash: UInt64
     /// The buffer that the item shares with its neighbors.
     let bytes: [UInt8]
@@ -77,13 +78,15 @@ struct PackedItems: Sendable {
 
     /// - Parameter payload: appends the payload to the buffer.
     mutating func append(
-        key: UInt64, name: Span<UInt8>, payload: (inout [UInt8]) -> Void = { _ in }
+        key: UInt64, name: Span<UInt8>, hashesKey: Bool = false,
+        payload: (inout [UInt8]) -> Void = { _ in }
     ) {
         let start = bytes.count
         bytes.append(copying: name)
         let nameEnd = bytes.count
         payload(&bytes)
-        let hash = xxh3(bytes.span.extracting(start..<bytes.count)) &+ UInt64(nameEnd - start)
+        var hash = xxh3(bytes.span.extracting(start..<bytes.count)) &+ UInt64(nameEnd - start)
+        if hashesKey { hash = Dot(actor: Actor(rawValue: key), counter: 0).fingerprint(salt: hash) }
         slots.append(Slot(key: key, hash: hash, nameEnd: UInt32(nameEnd), end: UInt32(bytes.count)))
     }
 
@@ -109,6 +112,29 @@ struct PackedItems: Sendable {
             var slot = other.slots[index]
             (slot.nameEnd, slot.end) = (slot.nameEnd &+ shift, slot.end &+ shift)
             slots.append(slot)
+        }
+    }
+
+    /// Appends each item's sized name and sized payload.
+    func appendItems(withKeys: Bool, to output: inout [UInt8]) {
+        let bytes = bytes
+        for index in indices {
+            let slot = slots[index]
+            let (name, payload) = (
+                start(of: index)..<Int(slot.nameEnd), Int(slot.nameEnd)..<Int(slot.end)
+            )
+            if withKeys { output.appendLittleEndian(slot.key) }
+            output.appendVarint(UInt64(name.count))
+            output.append(copying: bytes.span.extracting(name))
+            output.appendVarint(UInt64(payload.count))
+            output.append(copying: bytes.span.extracting(payload))
+        }
+    }
+
+    /// Ascending, without repetition.
+    var isSorted: Bool {
+        indices.dropFirst().allSatisfy {
+            key(at: $0 - 1) < key(at: $0) || self[$0 - 1].precedes(self[$0])
         }
     }
 

@@ -7,7 +7,7 @@ extension PackedTree {
         to other: PackedTree, _ body: (_ mine: PackedItem?, _ theirs: PackedItem?) -> Bool
     ) -> Bool {
         guard hash != other.hash || count != other.count else { return true }
-        var (mine, theirs) = (Cursor(root), Cursor(other.root))
+        var (mine, theirs) = (Cursor(self), Cursor(other))
         while true {
             if !mine.isInLeaf, !theirs.isInLeaf, let left = mine.next(), let right = theirs.next() {
                 if left.hash == right.hash {
@@ -39,15 +39,18 @@ extension PackedTree {
 
     /// A position in a walk that opens a subtree only when asked to.
     private struct Cursor {
+        private let tree: PackedTree
         private var outer: [(branches: [Branch], place: Int)] = []
         private var branches: [Branch]
         private var place = 0
         private var leaf = PackedItems()
         var index = 0
 
-        init(_ root: Branch?) {
-            branches = root?.node.branches ?? []
-            leaf = root?.node.items ?? leaf
+        init(_ tree: PackedTree) {
+            self.tree = tree
+            let root = tree.root.map(tree.node(of:))
+            branches = root?.branches ?? []
+            leaf = root?.items ?? leaf
         }
 
         var isInLeaf: Bool { index < leaf.count }
@@ -66,7 +69,7 @@ extension PackedTree {
         mutating func skip() { place += 1 }
 
         mutating func open() {
-            let node = branches[place].node
+            let node = tree.node(of: branches[place])
             place += 1
             guard !node.branches.isEmpty else { return (leaf, index) = (node.items, 0) }
             outer.append((branches, place))

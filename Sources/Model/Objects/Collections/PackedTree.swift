@@ -3,7 +3,8 @@ internal import MartletEssentials
 /// A sorted sequence of items in a persistent B+ tree, with access by name and by rank.
 ///
 /// Nodes are immutable, and a change copies one path. So a snapshot costs nothing, and two versions
-/// are compared in time proportional to their difference.
+/// are compared in time proportional to their difference. Subtrees may be pages on disk, which are
+/// read when they are visited.
 struct PackedTree: Sendable {
     /// A leaf has items, and any other node has branches.
     final class Node: Sendable {
@@ -14,11 +15,24 @@ struct PackedTree: Sendable {
             self.items = items
             self.branches = branches
         }
+
+        /// About the bytes that it takes in memory.
+        var size: Int {
+            192 + items.size + items.count * PackedItems.overhead
+                + branches.count
+                * (MemoryLayout<Branch>.stride + (branches.last?.firstName == nil ? 0 : 64))
+        }
     }
 
     /// A subtree, with what its parent needs to know without visiting it. It is never empty.
     struct Branch: Sendable {
-        let node: Node
+        /// Nil for a page.
+        let node: Node?
+        private(set) var page: UInt64 = 0
+        /// The bytes of its nodes that are no pages.
+        private(set) var residentSize = 0
+        /// Known only for some pages.
+        var firstName: [UInt8]?
         let firstKey: UInt64
         /// The wrapping sum of its items' hashes.
         let hash: UInt64
@@ -26,10 +40,16 @@ struct PackedTree: Sendable {
         /// 0 for a leaf.
         let height: Int
 
+        init(page: UInt64, firstKey: UInt64, hash: UInt64, count: Int, height: Int) {
+            (node, self.page, self.firstKey) = (nil, page, firstKey)
+            (self.hash, self.count, self.height) = (hash, count, height)
+        }
+
         init(leaf items: PackedItems) {
             node = Node(items, [])
             (firstKey, hash) = (items.key(at: 0), items.hashSum(of: items.indices))
             (count, height) = (items.count, 0)
+            residentSize = node?.size ?? 0
         }
 
         init(_ branches: [Branch]) {
@@ -37,19 +57,28 @@ struct PackedTree: Sendable {
             (firstKey, height) = (branches[0].firstKey, branches[0].height + 1)
             hash = branches.indices.reduce(0) { $0 &+ branches[$1].hash }
             count = branches.indices.reduce(0) { $0 + branches[$1].count }
+            residentSize = branches.indices.reduce(node?.size ?? 0) {
+                $0 + branches[$1].residentSize
+            }
         }
     }
 
-    static let leafCountMax = 48
-    static let leafSizeMax = 4 << 10
-    static let branchesMax = 16
-
     private(set) var root: Branch?
+    let pages: PageVersion?
 
-    init() {}
+    init(root: Branch? = nil, pages: PageVersion? = nil) {
+        self.root = root
+        self.pages = pages
+    }
 
     /// - Parameter items: sorted, without repetition.
-    init(_ items: PackedItems) { setRoot(over: Self.leaves(of: items)) }
+    init(_ items: PackedItems, pages: PageVersion? = nil) {
+        self.pages = pages
+        setRoot(over: leaves(of: items))
+    }
+
+    private var limits: PageLimits { pages?.file.cache.limits ?? PageLimits() }
+    var last: PackedItem? { isEmpty ? nil : self[count - 1] }
 
     var count: Int { root?.count ?? 0 }
     var isEmpty: Bool { root == nil }
@@ -60,31 +89,31 @@ struct PackedTree: Sendable {
     // MARK: Reading
 
     subscript(rank: Int) -> PackedItem {
-        guard var node = root?.node, indices.contains(rank) else { fatalError("rank out of range") }
-        var rank = rank
+        guard let root, indices.contains(rank) || isCorrupt else { fatalError("rank out of range") }
+        var (node, rank) = (node(of: root), min(max(rank, 0), count - 1))
         while !node.branches.isEmpty {
             var index = 0
             while rank >= node.branches[index].count {
                 rank -= node.branches[index].count
                 index += 1
             }
-            node = node.branches[index].node
+            node = self.node(of: node.branches[index])
         }
         return node.items[rank]
     }
 
     /// The rank that an item with this key and name has or would get, and the item if it exists.
     func find(key: UInt64, name: ArraySlice<UInt8>) -> (rank: Int, item: PackedItem?) {
-        guard var node = root?.node else { return (0, nil) }
-        var rank = 0
+        guard let root else { return (0, nil) }
+        var (node, rank) = (node(of: root), 0)
         while !node.branches.isEmpty {
             let branches = node.branches
             let next = (1..<branches.count).partitionPoint { index in
                 guard branches[index].firstKey == key else { return branches[index].firstKey < key }
-                return !name.lexicographicallyPrecedes(Self.firstName(in: branches[index].node))
+                return !name.lexicographicallyPrecedes(firstName(in: branches[index]))
             }
             for index in 0..<next - 1 { rank += branches[index].count }
-            node = branches[next - 1].node
+            node = self.node(of: branches[next - 1])
         }
         let index = node.items.lowerBound(key: key, name: name)
         let isFound =
@@ -99,11 +128,14 @@ struct PackedTree: Sendable {
     func count(upTo key: UInt64) -> Int { key == .max ? count : count(below: key + 1) }
 
     func ranks(of keys: ClosedRange<UInt64>) -> Range<Int> {
-        count(below: keys.lowerBound)..<count(upTo: keys.upperBound)
+        let start = count(below: keys.lowerBound)
+        return start..<max(start, count(upTo: keys.upperBound))
     }
 
-    private static func firstName(in node: Node) -> ArraySlice<UInt8> {
-        node.branches.isEmpty ? node.items.name(at: 0) : firstName(in: node.branches[0].node)
+    func firstName(in branch: Branch) -> ArraySlice<UInt8> {
+        if let name = branch.firstName { return name[...] }
+        let node = node(of: branch)
+        return branch.height == 0 ? node.items.name(at: 0) : firstName(in: node.branches[0])
     }
 
     func hashSum(of ranks: Range<Int>) -> UInt64 {
@@ -129,7 +161,9 @@ struct PackedTree: Sendable {
     }
 
     func contains(in ranks: Range<Int>, where isWanted: (PackedItem) -> Bool) -> Bool {
-        !visit(root, ranks) { items, range in !range.contains { isWanted(items[$0]) } }
+        !visit(root, ranks.clamped(to: indices)) { items, range in
+            !range.contains { isWanted(items[$0]) }
+        }
     }
 
     func map<Result>(_ ranks: Range<Int>, _ transform: (PackedItem) -> Result) -> [Result] {
@@ -148,9 +182,9 @@ struct PackedTree: Sendable {
     ) -> Bool {
         guard let branch, !ranks.isEmpty else { return true }
         if ranks.count == branch.count, skips(branch) { return true }
-        guard branch.height > 0 else { return body(branch.node.items, ranks) }
+        guard branch.height > 0 else { return body(node(of: branch).items, ranks) }
         var offset = 0
-        let branches = branch.node.branches
+        let branches = node(of: branch).branches
         for index in branches.indices where offset < ranks.upperBound {
             let part = ranks.clamped(to: offset..<offset + branches[index].count)
             if !part.isEmpty, !visit(branches[index], part.shifted(by: -offset), skips: skips, body)
@@ -167,22 +201,24 @@ struct PackedTree: Sendable {
     /// Replaces the items at `ranks`. The caller keeps the order.
     mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
         invariant(ranks.clamped(to: indices) == ranks, "ranks out of range")
-        setRoot(over: root.map { Self.splice($0, ranks, new) } ?? Self.leaves(of: new))
+        setRoot(over: root.map { splice($0, ranks, new) } ?? leaves(of: new))
     }
 
     private mutating func setRoot(over branches: InlineFirst<Branch>) {
         var branches = branches
-        while branches.count > 1 { branches = Self.parents(of: Array(branches)) }
+        while branches.count > 1 { branches = parents(of: Array(branches)) }
         root = branches.first
-        while let only = root, only.node.branches.count == 1 { root = only.node.branches[0] }
+        while let only = root, only.height > 0, node(of: only).branches.count == 1 {
+            root = node(of: only).branches[0]
+        }
     }
 
     /// Returns the subtrees that take the place of `branch`, at the same height.
-    private static func splice(_ branch: Branch, _ ranks: Range<Int>, _ new: PackedItems)
+    private func splice(_ branch: Branch, _ ranks: Range<Int>, _ new: PackedItems)
         -> InlineFirst<Branch>
     {
         guard branch.height > 0 else {
-            let old = branch.node.items
+            let old = node(of: branch).items
             var items = PackedItems(
                 count: old.count - ranks.count + new.count,
                 size: old.size - old.size(of: ranks) + new.size)
@@ -191,7 +227,7 @@ struct PackedTree: Sendable {
             items.append(ranks.upperBound..<old.count, of: old)
             return leaves(of: items)
         }
-        let old = branch.node.branches
+        let old = node(of: branch).branches
         var (first, offset) = (0, 0)
         while first < old.count - 1, ranks.lowerBound >= offset + old[first].count {
             offset += old[first].count
@@ -220,24 +256,34 @@ struct PackedTree: Sendable {
     }
 
     /// One node for two neighbors that together fill at most half of one.
-    private static func union(_ left: Branch, _ right: Branch) -> Branch? {
+    private func union(_ left: Branch, _ right: Branch) -> Branch? {
+        // Reading a page only to find it too full would add a read to every removal.
         guard left.height == 0 else {
-            let count = left.node.branches.count + right.node.branches.count
-            return count <= branchesMax / 2 ? Branch(left.node.branches + right.node.branches) : nil
+            guard
+                [left, right].contains(where: {
+                    $0.node?.branches.count ?? .max <= limits.branchesMax / 4
+                })
+            else { return nil }
+            let count = node(of: left).branches.count + node(of: right).branches.count
+            return count <= limits.branchesMax / 2
+                ? Branch(node(of: left).branches + node(of: right).branches) : nil
         }
-        guard left.count + right.count <= leafCountMax / 2,
-            left.node.items.size + right.node.items.size <= leafSizeMax / 2
+        guard left.count + right.count <= limits.leafCountMax / 2,
+            node(of: left).items.size + node(of: right).items.size <= limits.leafSizeMax / 2
         else { return nil }
-        var items = left.node.items
-        items.append(0..<right.count, of: right.node.items)
+        var items = node(of: left).items
+        items.append(0..<right.count, of: node(of: right).items)
         return Branch(leaf: items)
     }
 
-    private static func leaves(of items: PackedItems) -> InlineFirst<Branch> {
+    private func leaves(of items: PackedItems) -> InlineFirst<Branch> {
         var leaves = InlineFirst<Branch>()
+        let limits = limits
         func split(_ range: Range<Int>) {
             let size = items.size(of: range)
-            guard range.count == 1 || range.count <= leafCountMax && size <= leafSizeMax else {
+            guard
+                range.count == 1 || range.count <= limits.leafCountMax && size <= limits.leafSizeMax
+            else {
                 split(range.prefix(range.count / 2))
                 return split(range.dropFirst(range.count / 2))
             }
@@ -250,9 +296,9 @@ struct PackedTree: Sendable {
         return leaves
     }
 
-    private static func parents(of branches: [Branch]) -> InlineFirst<Branch> {
+    private func parents(of branches: [Branch]) -> InlineFirst<Branch> {
         var parents = InlineFirst<Branch>()
-        let count = (branches.count + branchesMax - 1) / branchesMax
+        let count = (branches.count + limits.branchesMax - 1) / limits.branchesMax
         for part in 0..<count {
             let range = branches.count * part / count..<branches.count * (part + 1) / count
             parents.append(Branch(count == 1 ? branches : Array(branches[range])))

@@ -9,7 +9,7 @@ extension KeyView.Contents {
         case .string(let bytes): bytes.count
         case .hash(let hash):
             hash.table.sum(hash.table.cells.indices) {
-                $0.nameRange.count + hash.table.valueSize(of: $0)
+                hash.isLive($0) ? $0.nameRange.count + hash.table.valueSize(of: $0) : 0
             }
         case .set(let set): set.table.sum(set.table.cells.indices) { $0.nameRange.count }
         case .sortedSet(let set): set.size(of: 0..<set.count)
@@ -20,10 +20,10 @@ extension KeyView.Contents {
 }
 
 extension HashView {
-    public func contains(_ name: [UInt8]) -> Bool { table.item(named: name) != nil }
+    public func contains(_ name: [UInt8]) -> Bool { table.item(named: name).map(isLive) ?? false }
 
     /// The name of `field(at:)`.
-    public func name(at index: Int) -> [UInt8] { Array(table.cells[index].name) }
+    public func name(at index: Int) -> [UInt8] { Array(indexed.table.cells[index].name) }
 }
 
 extension SortedSetView {

@@ -63,7 +63,7 @@ extension Object {
         guard !isExpired(nowMs: nowMs) else { return nil }
         let contents: KeyView.Contents =
             switch table.type {
-            case .hash: .hash(HashView(table: table.live(nowMs: nowMs)))
+            case .hash: .hash(HashView(table: table, nowMs: nowMs))
             case .set: .set(SetView(table: table))
             case .sortedSet: .sortedSet(SortedSetView(table: table))
             case .list: .list(ListView(table: table))
@@ -89,24 +89,39 @@ public struct ElementPage<Element: Sendable>: Sendable {
 
 /// The fields of a hash that have not expired.
 public struct HashView: Sendable {
+    /// Including expired fields, which stay until the next write.
     let table: CellTable
+    var nowMs: UInt64 = 0
 
     /// Stands in for an absent key.
     public static let empty = HashView(table: CellTable(.hash))
 
-    public var count: Int { table.count }
+    public var count: Int { table.count - table.index.count(upTo: nowMs) }
 
-    public func field(named name: [UInt8]) -> HashField? { table.item(named: name).map(field) }
+    /// The same fields. It visits the expired ones once, which each access by index would otherwise
+    /// do.
+    public var indexed: HashView { HashView(table: table.live(nowMs: nowMs), nowMs: nowMs) }
+
+    public func field(named name: [UInt8]) -> HashField? {
+        table.item(named: name).flatMap(liveField)
+    }
 
     /// For random picks: `index` is in `0..<count`, in no meaningful order.
-    public func field(at index: Int) -> HashField { field(table.cells[index]) }
+    public func field(at index: Int) -> HashField { field(indexed.table.cells[index]) }
 
     public func scan(from cursor: UInt64, count: Int) -> ElementPage<HashField> {
-        table.scan(from: cursor, count: count, field)
+        let page = table.scan(from: cursor, count: count, liveField)
+        return ElementPage(elements: page.elements.compactMap(\.self), cursor: page.cursor)
     }
 
     /// In insertion order.
-    public func allFields() -> [HashField] { table.inInsertionOrder(field) }
+    public func allFields() -> [HashField] { indexed.table.inInsertionOrder(field) }
+
+    func isLive(_ item: PackedItem) -> Bool {
+        table.totals.expiringCount == 0 || Cell(item, type: .hash).isLive(nowMs: nowMs)
+    }
+
+    private func liveField(_ item: PackedItem) -> HashField? { isLive(item) ? field(item) : nil }
 
     private func field(_ item: PackedItem) -> HashField {
         if let plain = PlainCell(item, type: .hash) {
@@ -250,7 +265,7 @@ extension CellTable {
         guard start < cells.count else { return ElementPage(elements: [], cursor: 0) }
         let size = pageCount(of: (start..<cells.count).prefix(max(count, 1)))
         let last = ElementCursor.lastHash(sharingCursorWith: cells[start + size - 1].key)
-        let end = cells.count(upTo: last)
+        let end = max(start, cells.count(upTo: last))
         return ElementPage(
             elements: cells.map(start..<end, element),
             cursor: end < cells.count ? cursor.next(at: cells[end].key) : 0)

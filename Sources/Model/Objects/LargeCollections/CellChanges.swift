@@ -26,12 +26,16 @@ public struct CellChanges: Sendable {
     public init?(from old: Object, to new: Object, countMax: Int = .max) {
         guard old.cellCount - new.cellCount <= countMax else { return nil }
         var count = 0
+        let (olds, news) = (old.collections?.tables ?? [], new.collections?.tables ?? [])
         for type in CollectionType.allCases {
-            let (before, after) = (old.collections?.table(type), new.collections?.table(type))
+            let (before, after) = (
+                olds.indices.first { olds[$0].type == type },
+                news.indices.first { news[$0].type == type }
+            )
             guard before != nil || after != nil else { continue }
             var items = PackedItems()
-            let isComplete = (before?.cells ?? PackedTree())
-                .forEachDifference(to: after?.cells ?? PackedTree()) { old, new in
+            let isComplete = (before.map { olds[$0].cells } ?? PackedTree())
+                .forEachDifference(to: after.map { news[$0].cells } ?? PackedTree()) { old, new in
                     if let new { items.append(new) } else if let old { items.appendName(of: old) }
                     return count + items.count <= countMax
                 }
@@ -39,6 +43,12 @@ public struct CellChanges: Sendable {
             count += items.count
             add(items, of: type)
         }
+    }
+
+    /// The same; nil if writing or sending all of `new` is cheaper, and fits in memory.
+    public init?(worthKeepingFrom old: Object, to new: Object) {
+        let isHuge = new.isPaged && new.cellsSize > 8 << 20
+        self.init(from: old, to: new, countMax: isHuge ? .max : new.cellCount)
     }
 
     /// The named cells of `object`. Names may repeat.
@@ -80,14 +90,14 @@ public struct CellChanges: Sendable {
 
 extension Object {
     /// Of all types. An outline knows it too.
-    public var cellCount: Int { collections?.tables.reduce(0) { $0 + $1.count } ?? 0 }
+    public var cellCount: Int { collections?.sum { $0.count } ?? 0 }
 
     /// The mean length of a cell's name and value.
     public var meanCellSize: Int {
         max(0, (collections?.payloadSize ?? 0) / max(1, cellCount) - CellTable.entryOverhead)
     }
 
-    /// About the bytes that its values take in memory.
+    /// About the bytes that all its values would take in memory.
     public var memorySize: Int {
         guard let collections else { return payloadSize }
         return payloadSize - collections.payloadSize

@@ -46,8 +46,8 @@ public struct CellQuery: Sendable {
     }
 
     /// The ranges in which `object` differs from the sketch, as a patch. Nil without a sketch, or
-    /// if most cells differ: then the whole object is cheaper.
-    public func patch(to object: Object) -> [UInt8]? {
+    /// if most cells differ, or more than about `sizeMax` bytes.
+    public func patch(to object: Object, sizeMax: Int = .max) -> [UInt8]? {
         guard let sketch else { return nil }
         var differing: [(table: CellTable, keys: ClosedRange<UInt64>)] = []
         for type in CollectionType.allCases {
@@ -63,7 +63,9 @@ public struct CellQuery: Sendable {
             }
         }
         let count = differing.reduce(0) { $0 + $1.table.cells.ranks(of: $1.keys).count }
-        guard count <= object.cellCount / 2 else { return nil }
+        guard count <= object.cellCount / 2,
+            count * (object.cellsSize / max(1, object.cellCount)) <= sizeMax
+        else { return nil }
         let parts = differing.map { table, keys in
             var items = PackedItems()
             table.cells.forEach(in: table.cells.ranks(of: keys)) { items.append($0) }

@@ -40,7 +40,7 @@ public struct ObjectPatch: Sendable {
     public let head: Object
     /// The parts have every cell that an event outside this context has touched.
     public private(set) var base: CausalContext?
-    private var parts: [Part] = []
+    private(set) var parts: [Part] = []
 
     /// Whether the record is a patch or an outline, judging by two bytes.
     @inline(__always)
@@ -62,7 +62,22 @@ public struct ObjectPatch: Sendable {
             for part in parts where part.type == type {
                 var changed = table.take() ?? CellTable(type)
                 if let keys = part.keys {
-                    changed.replace(changed.cells.ranks(of: keys), with: part.items)
+                    // Replacing the whole range would rewrite an index page for each of its cells.
+                    var (old, differing) = (changed.cells, PackedItems())
+                    let ranks = old.ranks(of: keys)
+                    for outside in [ranks.upperBound..<old.count, 0..<ranks.lowerBound]
+                    where !outside.isEmpty {
+                        old.replace(outside, with: PackedItems())
+                    }
+                    old.forEachDifference(to: PackedTree(part.items)) { old, new in
+                        if let new {
+                            differing.append(new)
+                        } else if let old {
+                            differing.appendName(of: old)
+                        }
+                        return true
+                    }
+                    changed.apply(changes: differing)
                 } else {
                     changed.apply(changes: part.items)
                     changes.add(part.items, of: type)
@@ -71,6 +86,7 @@ public struct ObjectPatch: Sendable {
             }
             return table
         }
+        guard !own.isCorrupt else { return nil }
         if isBased { return Completion(object: object, scope: changes.names) }
         return object.hasCells(of: head) ? Completion(object: object, scope: nil) : nil
     }
@@ -103,13 +119,7 @@ public struct ObjectPatch: Sendable {
                 bytes.appendLittleEndian(keys.upperBound)
             }
             bytes.appendVarint(UInt64(part.items.count))
-            for place in part.items.indices {
-                let item = part.items[place]
-                bytes.appendVarint(UInt64(item.nameRange.count))
-                bytes += item.name
-                bytes.appendVarint(UInt64(item.payloadRange.count))
-                bytes += item.payload
-            }
+            part.items.appendItems(withKeys: false, to: &bytes)
         }
         bytes.appendChecksum()
         return bytes
@@ -171,7 +181,7 @@ public struct ObjectPatch: Sendable {
 
 extension ByteReader {
     /// Skips a varint length and that many bytes, and returns where these lie.
-    fileprivate mutating func skipSized() throws(DecodingError) -> Range<Int> {
+    mutating func skipSized() throws(DecodingError) -> Range<Int> {
         let size = try readCount()
         try skip(size)
         return offset - size..<offset

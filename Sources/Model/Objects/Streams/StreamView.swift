@@ -97,20 +97,24 @@ public struct StreamView: Sendable {
 
 extension CellTable {
     /// The rank that a cell with this name has, or would have.
-    func rank(of name: [UInt8]) -> Int {
+    private func rank(of name: [UInt8]) -> Int {
         cells.find(key: Cell.key(of: name.span, in: type), name: name[...]).rank
     }
 
     func ranks(withPrefix prefix: [UInt8]) -> Range<Int> {
-        rank(of: prefix)..<rank(of: StreamName.end(of: prefix))
+        ranks(from: prefix, to: StreamName.end(of: prefix))
+    }
+
+    func ranks(from first: [UInt8], to end: [UInt8]) -> Range<Int> {
+        let start = rank(of: first)
+        return start..<max(start, rank(of: end))
     }
 
     /// Of the cells whose names are `prefix` and an ID in the range.
     func ranks(withPrefix prefix: [UInt8], from first: StreamID, through last: StreamID)
         -> Range<Int>
     {
-        let start = rank(of: prefix + first.bytes)
-        return start..<max(start, rank(of: prefix + last.bytes + [0]))
+        ranks(from: prefix + first.bytes, to: prefix + last.bytes + [0])
     }
 
     /// The values of all concurrent assignments of a cell, the oldest first.

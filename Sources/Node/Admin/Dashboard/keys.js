@@ -39,7 +39,7 @@ async function measure(prefix) {
   }
 }
 
-const table = (label, titles, rows) =>
+export const table = (label, titles, rows) =>
   html("div", { class: "scroller", tabindex: 0, role: "group", "aria-label": label },
     html("table", {},
       html("thead", {}, html("tr", {}, titles.map(title => html("th", { scope: "col" }, title)))),

@@ -1,6 +1,7 @@
 // Refreshes the page every two seconds, one round of requests at a time.
 
 import { RequestError } from "./api.js";
+import { showBounds } from "./bounds.js";
 import { readCluster } from "./cluster.js";
 import { byId } from "./dom.js";
 import { startExplain } from "./explain.js";
@@ -33,6 +34,7 @@ function show() {
   showNodes(cluster, history);
   traffic.show(cluster);
   showMaintenance(cluster);
+  showBounds(cluster.status);
 }
 
 function updateFreshness() {

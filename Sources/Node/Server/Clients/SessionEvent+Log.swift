@@ -42,6 +42,9 @@ extension SessionEvent {
                     "client": client, "held_bytes": .integer(bytes),
                     "all_bytes": .integer(node.clients.bufferedBytes),
                 ])
+        case .closedInsideReply:
+            log.warn(
+                "closed a client: the rest of a streamed reply cannot be read", ["client": client])
         case .notAtomic(let reason):
             log.info(
                 "a command or MULTI block on ordered keys was not atomic",

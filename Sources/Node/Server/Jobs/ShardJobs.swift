@@ -64,7 +64,19 @@ final class ShardJobs: JobHost {
         let services = shard.services
         // It would show that there is nothing where something is lost.
         guard services.gaps.load(ordering: .relaxed) == 0 else { return done(nil) }
-        compute({ Self.fill(page, services) }, done: { done($0 ?? nil) })
+        let read = { [self] (logged: [ObjectKey]) in
+            compute(
+                {
+                    var filled = Self.fill(page, services)
+                    filled?.dispute(logged)
+                    return filled
+                }, done: { done($0 ?? nil) })
+        }
+        guard topology.linearizable.isUsed else { return read([]) }
+        let confined = Confined(read, to: shard.loop)
+        services.gather(origin: shard.index, { $0.dataPlane.loggedKeys(in: page.positions) }) {
+            _, parts in confined.value(Array(parts.joined()))
+        }
     }
 
     private static func fill(_ empty: JobPage, _ services: NodeServices) -> JobPage? {

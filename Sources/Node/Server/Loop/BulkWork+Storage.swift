@@ -14,7 +14,6 @@ extension BulkWork {
                 let (start, end, limits) = (packing.start, packing.end, packing.limits)
                 let ending = try storage.scan(.objects, from: start, to: end, limits: limits) {
                     packing.add(key: $0, value: $1)
-                    return true
                 }
                 let next: [UInt8]? = if case .more(let next) = ending { next } else { nil }
                 let result = try packing.result(next: next) { records throws(StorageError) in
@@ -29,6 +28,7 @@ extension BulkWork {
                     services.noteDamage("a record cannot be read", error)
                     done(assembling.result(isRead: false))
                 }
+            case .readPages(let work, _): done(work())
             case .load(var loading):
                 let ingest = try storage.prepareIngest(loading.sift(), into: .objects)
                 submit(ingest, loading.result, services, done: done)

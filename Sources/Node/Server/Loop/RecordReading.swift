@@ -117,6 +117,13 @@ enum RecordReading {
     private static func verified(_ head: Record, _ services: NodeServices) -> Record {
         let value = head.value
         guard Object.isOutline(record: value.span) else { return head }
+        if PagedHead(head.key, value) != nil {
+            // The key may have been written since the scan, and may be during the check.
+            let pages = services.pages.snapshot()
+            let current = pages.read(head.key, mayBlock: true).flatMap { PagedHead(head.key, $0) }
+            let isIntact = current?.open(PageCache(pages, sizeMax: 1 << 20)).verify() ?? true
+            return isIntact ? head : Record(key: head.key, value: [])
+        }
         do throws(StorageError) {
             if try services.storage.assemble(head) != nil { return head }
         } catch {

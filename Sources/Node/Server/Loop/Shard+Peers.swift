@@ -46,6 +46,7 @@ extension Shard: PeerHost {
             .cellsWanted(_, let key, _):
             position = Position(rawValue: key.position)
         case .wait(let message): position = Position(rawValue: message.key.position)
+        case .bound(let message): position = Position(rawValue: message.position)
         case .log(let message): position = Position(rawValue: message.position)
         case .tree(_, let question): position = Position(rawValue: question.position)
         case .handoff(_, let entries):

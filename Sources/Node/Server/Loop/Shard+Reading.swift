@@ -56,7 +56,10 @@ extension Shard {
         let mailbox = services.mailboxes[index]
         // Clients wait for a collection's cells.
         let workers =
-            if case .assemble = work { services.workers } else { services.backgroundWorkers }
+            switch work {
+            case .assemble, .readPages: services.workers
+            case .pack, .load, .loadFile: services.backgroundWorkers
+            }
         let isAccepted = workers.submit {
             work.carryOut(services) { result in
                 mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })

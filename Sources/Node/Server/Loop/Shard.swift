@@ -165,6 +165,13 @@ final class Shard {
         if intake.append(event, lookup) { drainIntake() }
     }
 
+    func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void) {
+        guard let work = dataPlane.serve(request, now: now) else { return done(.null) }
+        if !services.workers.submit({ done(work()) }) {
+            done(.error("OVERLOADED", .notDone, "too many reads wait for the disk"))
+        }
+    }
+
     /// Applies what was enqueued, and then what that enqueues.
     func drainIntake() {
         guard !intake.isEmpty, var group = spareIntake.take() else { return }
@@ -177,10 +184,12 @@ final class Shard {
         spareIntake = consume group
     }
 
-    private func applyAlone(_ event: consuming ShardEvent) {
+    private func applyAlone(_ event: consuming ShardEvent, isHeavy: Bool = false) {
         // Commands of others wait here, who may have given them up while the process stood still.
         if dataPlane.isAwaitingBegin(atNs: loop.now.monotonicNs) { loop.readClocks() }
         dataPlane.apply(event, now: now, into: &effects)
+        // The time of a long evaluation must not count as its reply's wait for the disk.
+        if isHeavy { loop.readClocks() }
         if !effects.isEmpty { carryOut() }
     }
 
@@ -339,6 +348,10 @@ final class Shard {
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
         case .recoverTransaction(let id): clients.recover(id)
+        case .sendToShard(let target, let message):
+            // Reports are repeated, so a loop that is far behind can do without.
+            guard mail.backlog(of: target) < Self.mailboxPeersMax else { return }
+            mail.send(.call { $0.shard?.apply(.shardReported(message)) }, to: target)
         case .requestSync: isSyncWanted = true
         case .describe(let token, let description): keyQuestions.end(token, description)
         case .peerTimedOut(let node): services.mailboxes[0].send(.peerTimedOut(node))
@@ -373,7 +386,7 @@ final class Shard {
         case .bulk(let work, _): submit(work)
         case .keyChanged(let change, _): clients.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction:
+            .heldBack, .waitNotice, .recoverTransaction, .sendToShard:
             break
         }
     }
@@ -582,7 +595,8 @@ final class Shard {
     private func doHeavyWork() {
         isTickLeft = false
         judgeDisk()
-        apply(.ticked)
+        drainIntake()
+        applyAlone(.ticked, isHeavy: true)
         commit()
         loop.requestPass()
     }

@@ -230,6 +230,7 @@ public final class Node {
             epochCeilingMs: past.ceiling.currentMs, epochsUsedMs: past.epochsUsedMs)
         settings.stampsUsedMs = stampsUsedMs
         settings.collectionSizeMax = configuration.collectionBytesMax
+        settings.pageStorage = services.pages
         settings.replySizeMax = configuration.replyBytesMax
         settings.mode = configuration.consistencyMode
         settings.shards = services.shardCount

@@ -13,7 +13,8 @@ internal import Synchronization
 final class NodeServices: Sendable {
     let configuration: ConfigurationStore
     let log: Log
-    let storage: any StorageEngine
+    let database: RocksDBStorage
+    var storage: any StorageEngine { database }
     let nodeID: UniqueID
     let startedAt: Now
     let hosts: [ShardHost]
@@ -70,7 +71,7 @@ final class NodeServices: Sendable {
     let epochCeiling: EpochCeiling
 
     init(
-        configuration: ConfigurationStore, log: Log, storage: any StorageEngine,
+        configuration: ConfigurationStore, log: Log, storage: RocksDBStorage,
         descriptors: Descriptors, past: DirectoryHistory, topology: Topology,
         addresses: PeerAddresses,
         startedAt: Now, access: NodeAccess, hosts: [ShardHost],
@@ -80,7 +81,7 @@ final class NodeServices: Sendable {
     ) {
         self.configuration = configuration
         self.log = log
-        self.storage = storage
+        database = storage
         self.descriptors = descriptors
         self.tls = tls
         scripts = ScriptStorage(

@@ -1,4 +1,5 @@
 internal import MartletBackups
+internal import MartletCausality
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -10,7 +11,10 @@ internal import MartletStorage
 
 /// Fills the data directory from backups before the node starts: the I/O of a `RestorePlan`.
 final class Restoration {
-    private static let stepBytes = 4 << 20
+    static let stepBytes = 4 << 20
+
+    /// Of decoded pages, for each database.
+    static let cacheBytes = 16 << 20
 
     private var plan: RestorePlan
     private let options: StorageOptions
@@ -91,7 +95,7 @@ final class Restoration {
     }
 
     /// Throws the error, unless it is corruption that the operator has accepted.
-    private func tolerate(_ error: StorageError) throws(StorageError) {
+    func tolerate(_ error: StorageError) throws(StorageError) {
         guard plan.tolerate(error.reason, isCorruption: error.isDamage) else { throw error }
         log.error("a member's backup is corrupt", ["reason": .text(error.reason)])
     }
@@ -129,6 +133,8 @@ final class Restoration {
         guard let latest = topologies.max(by: { $0.epoch < $1.epoch }) else {
             throw .corrupt(reason: "\(path): no member's part of it can be read")
         }
+        try applyPatches(in: storage, of: path)
+        try restoreRetiredActors(in: storage, of: path)
         let facts = NodeFacts(storage: storage)
         try facts.permitFounding()
         try facts.store(restored: latest)
@@ -154,14 +160,32 @@ final class Restoration {
         }
         _ = try facts.finishFlush(topology.partitioning)
         var keys = 0
+        let sourcePages = PageCache(RocksDBPages(source), sizeMax: Self.cacheBytes)
         try forEachObject(in: source, of: path) { (records: [Record]) throws(StorageError) in
             var batch = WriteBatch()
             for record in records {
-                var own: [UInt8]?
-                if case .found(let value) = try storage.read(
-                    record.key, from: .objects, mayBlock: true)
+                let (own, found) = (try Self.head(record.key, in: storage), record.value)
+                if let head = PagedHead(record.key, found) {
+                    try merge(record.key, into: storage, of: path) { _ in
+                        let paged = head.open(sourcePages)
+                        return paged.isCorrupt ? nil : paged.object
+                    }
+                    continue
+                }
+                if ObjectPatch.isPatch(found), let patch = try? ObjectPatch(decoding: found).head,
+                    let key = RecordKey.owner(of: record.key)
                 {
-                    own = value
+                    // Its base may be in a later member's part.
+                    let name = HintRecord.key(
+                        NodeNumber(rawValue: 0), key, events: patch.context.eventCount,
+                        fingerprint: patch.fingerprint)
+                    batch.put(name, found, in: .hints)
+                    continue
+                }
+                if let own, Object.isOutline(record: own.span) {
+                    let object = try? Object(decoding: found)
+                    try merge(record.key, into: storage, of: path) { _ in object }
+                    continue
                 }
                 guard let value = Salvage.merge(.objects, record.key, own, record.value),
                     value != own
@@ -214,15 +238,15 @@ final class Restoration {
         }
     }
 
-    /// The records with each outline replaced by its whole object, which can be merged. A large
-    /// collection gets cell records again with its next write.
+    /// The records with each outline of cell records replaced by its whole object, which can be
+    /// merged. It is stored as pages with its next write.
     private func whole(
         _ records: [Record], in source: RocksDBStorage, of path: String
     ) throws(StorageError) -> [Record] {
         var result: [Record] = []
         for record in records {
             let value = record.value
-            guard Object.isOutline(record: value.span) else {
+            guard Assembling(head: record.key, value) != nil else {
                 result.append(record)
                 continue
             }

@@ -499,7 +499,7 @@ extension PeerMessage {
         case .check: true
         case .lock, .unlock, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
             .epochWanted,
-            .forward, .execute, .wait, .log,
+            .forward, .execute, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:
             false

@@ -129,6 +129,12 @@ final class StartingNode: AdminBackend {
         atomicity: Keyspace.Atomicity?
     ) throws(AdminError) -> KeyspaceReport { throw refusal }
 
+    func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)
+        -> KeyspaceReport
+    {
+        throw refusal
+    }
+
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

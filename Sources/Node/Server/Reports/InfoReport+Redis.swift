@@ -127,7 +127,7 @@ extension InfoReport {
             ("expired_keys", "\(expiredKeys)"),
             ("keyspace_hits", "\(recent.engine.keysFound)"),
             ("keyspace_misses", "\(recent.engine.keysMissed)"),
-            ("evicted_keys", "0"),
+            ("evicted_keys", "\(recent.engine.evictions)"),
             ("evicted_clients", "\(clients.evictedCount)"),
             ("pubsub_channels", "\(services.sessionState.channels.names(of: .channel).count)"),
             ("pubsub_patterns", "\(services.sessionState.channels.names(of: .pattern).count)"),

@@ -22,7 +22,36 @@ extension NodeAdmin {
         return report
     }
 
-    func keyspaces() throws(AdminError) -> KeyspaceReport { report }
+    func keyspaces() throws(AdminError) -> KeyspaceReport {
+        var report = report
+        let bounds = topology.bounds
+        guard !bounds.isEmpty else { return report }
+        let shards = try services.collect(timeoutMs: Self.loopTimeoutMs) {
+            $0.index == 0 ? $0.dataPlane.boundStatistics : []
+        }
+        report.bounds = bounds.map { bound in
+            let known = shards.joined().first { $0.bound.scope == bound.scope }
+            return BoundReport(
+                bound, bytes: known?.bytes ?? 0, isComplete: known?.isComplete ?? false,
+                evictions: known?.clusterEvictions ?? 0)
+        }
+        return report
+    }
+
+    func setBound(_ update: SizeBound.Update, after first: TopologyChange?) throws(AdminError)
+        -> KeyspaceReport
+    {
+        do throws(TopologyRefusal) {
+            var next = topology
+            try next.require(.sizeBounds, for: "'size-max'")
+            if let first { next = try next.applying(first, clusterIsEmpty: false) }
+            if let refusal = next.refusal(ofShape: .setBound(update)) { throw refusal }
+        } catch {
+            throw .refused(error.description)
+        }
+        if let first { _ = try change(first) }
+        return try change(.setBound(update))
+    }
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
@@ -50,7 +79,7 @@ extension NodeAdmin {
     private func change(_ change: TopologyChange) throws(AdminError) -> KeyspaceReport {
         try checkShape(change)
         try decide(change)
-        return report
+        return try keyspaces()
     }
 
     /// Refuses another number of partitions or replicas that cannot be, or not now.

@@ -62,6 +62,7 @@ final class NodeAdmin: AdminBackend {
             uncleanStarts: Int(clamping: services.uncleanStarts),
             members: members(state), views: views(topology), load: LoadReport(readings, services))
         report.nMax = topology.nMax
+        report.bounds = try keyspaces().bounds
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
         report.waits = state.waits(configuration, as: number)
         return report

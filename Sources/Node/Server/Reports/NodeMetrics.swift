@@ -34,7 +34,7 @@ struct NodeMetrics {
     var all: [Metric] {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
-            + total.loop.metrics + StorageMetrics(services).all
+            + total.loop.metrics + StorageMetrics(services).all + Metric.ofBounds(readings)
     }
 
     // MARK: The process

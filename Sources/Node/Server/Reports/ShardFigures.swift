@@ -144,7 +144,7 @@ struct ShardFigures: Sendable {
             let count = error.value - min(error.value, earlier.errors[error.key] ?? 0)
             if count > 0 { left[error.key] = count }
         }
-        for counter in [\ShardCounters.expirations, \.keysFound, \.keysMissed] {
+        for counter in [\ShardCounters.expirations, \.evictions, \.keysFound, \.keysMissed] {
             let before = earlier.engine[keyPath: counter]
             result.engine[keyPath: counter] -= min(engine[keyPath: counter], before)
         }
@@ -173,7 +173,7 @@ extension ShardCounters {
             \.segmentsDiffering, \.keysRepaired, \.bytesRepaired, \.treesCounted,
             \.segmentsCorrected, \.tombstonesPurged, \.fallbackCommands, \.fallbackWrites,
             \.postponements, \.actorsRetired, \.keysStreamed, \.bytesStreamed, \.keysCleanedUp,
-            \.cellFetches, \.cellBytesSent, \.filesStreamed,
+            \.cellFetches, \.cellBytesSent, \.filesStreamed, \.evictions,
         ]
     }
 }

@@ -21,6 +21,7 @@ struct ShardReading: Sendable {
     let hints: [HintStatistics]
     let repair: [RepairStatistics]
     let purge: PurgeStatistics
+    let bounds: [BoundStatistics]
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -34,6 +35,7 @@ struct ShardReading: Sendable {
         hints = shard.dataPlane.maintenanceStatus.hintStatistics
         repair = shard.dataPlane.maintenanceStatus.repairStatistics
         purge = shard.dataPlane.maintenanceStatus.purgeStatistics
+        bounds = shard.dataPlane.boundStatistics
         detector = shard.control?.detector.report
     }
 }

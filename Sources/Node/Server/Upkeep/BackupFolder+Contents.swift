@@ -83,7 +83,7 @@ extension BackupFolder {
             record = Record(
                 key: RecordKey.head(of: try HintRecord.parseKey(record.key)), value: value)
         }
-        _ = try Object(head: record.value)
+        _ = try Object(headOfSent: record.value)
         return record
     }
 }

@@ -4,12 +4,12 @@ internal import MartletPlatform
 extension Subcommand {
     static let keyspace = Subcommand(
         name: "keyspace", synopsis: "keyspace list|set|unset|database",
-        summary: "Set replication, quorums and mode by key prefix.",
+        summary: "Set replicas, quorums, mode and size by prefix.",
         details: """
-            keyspace list                      Prints all keyspaces.
+            keyspace list                      Prints all keyspaces, and the usage of size bounds.
             keyspace set PREFIX NAME=VALUE...  Creates a keyspace, or changes the named values.
             keyspace unset PREFIX              Removes a keyspace. No key is deleted.
-            keyspace database N mode=MODE      Makes database N linearizable, or DEFAULT again.
+            keyspace database N NAME=VALUE...  Sets size-max, evict, or mode=linearizable|DEFAULT.
 
             A keyspace sets the quorums of all keys with its prefix: r and w, the replicas that must
             answer a read or store a write; pr and pw, how many of those must be primaries; dw, how
@@ -30,6 +30,11 @@ extension Subcommand {
             atomicity says what a transaction on ordered keys does when it cannot be atomic:
             available (the default) continues and counts it, and strict refuses it.
 
+            size-max bounds the keys and values of one copy, as in 10gb; none removes the bound.
+            With evict=lru the least recently used keys are deleted to keep it. With evict=none (the
+            default) it is a quota: above it, writes that add data get an OOM error.
+
+              martletctl keyspace set cache: size-max=10gb evict=lru
               martletctl keyspace set lock: mode=linearizable
               martletctl keyspace set metrics: mode=available
               martletctl keyspace set cache: n=2 r=1 w=1
@@ -47,13 +52,12 @@ extension Subcommand {
                 return try KeyspaceText.set(words[1], words[2...], invocation)
             case "unset" where words.count == 2:
                 return try KeyspaceText.unset(words[1], invocation)
-            case "database" where words.count == 3 && words[2].hasPrefix("mode="):
-                return try KeyspaceText.setDatabase(
-                    words[1], String(words[2].dropFirst(5)), invocation)
+            case "database" where words.count >= 3:
+                return try KeyspaceText.setDatabase(words[1], words[2...], invocation)
             default:
                 throw .usage(
                     "usage: martletctl keyspace list | set PREFIX NAME=VALUE... | unset PREFIX | "
-                        + "database N mode=MODE")
+                        + "database N NAME=VALUE...")
             }
         })
 }
@@ -64,7 +68,9 @@ private enum KeyspaceText {
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
-        let rest = text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
+        let rest =
+            text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
+            + bounds(report)
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
@@ -88,28 +94,65 @@ private enum KeyspaceText {
         quorums["doubt"]?.string.map { "Note: \(Table.printable(what + $0)).\n" } ?? ""
     }
 
-    static func set(
-        _ prefix: String, _ words: ArraySlice<String>, _ invocation: CommandInvocation
-    ) throws(Failure) -> String {
+    private static func bounds(_ report: JSON) -> String {
+        guard let bounds = report["bounds"]?.elements, !bounds.isEmpty else { return "" }
+        let columns = ["size", "size-max", "used", "evict", "evictions", "state"]
+        var table = Table([("bound", .left)] + columns.map { ($0, .right) })
+        for bound in bounds {
+            let size = Double(bound["size"]?.integer ?? 0)
+            let sizeMax = Double(max(1, bound["size_max"]?.integer ?? 0))
+            let name = bound["prefix"]?.string ?? "database \(bound["database"]?.integer ?? 0)"
+            let state = bound["complete"] == .bool(true) ? "ok" : "counting"
+            table.append([
+                name, Figures.bytes(size), Figures.bytes(sizeMax), Figures.percent(size / sizeMax),
+                bound["evict"]?.string ?? "", Figures.grouped(bound["evictions"]?.integer ?? 0),
+                bound["full"] == .bool(true) ? "full" : state,
+            ])
+        }
+        return "\n" + table.text
+    }
+
+    /// The values of the bound that has this value in `field`, if there is one.
+    private static func bound(_ field: String, _ value: JSON, in report: JSON) -> [String] {
+        guard let bound = report["bounds"]?.elements.first(where: { $0[field] == value }) else {
+            return []
+        }
+        return [
+            "size-max = \(Figures.bytes(Double(bound["size_max"]?.integer ?? 0)))",
+            "evict = \(Table.printable(bound["evict"]?.string ?? ""))",
+        ]
+    }
+
+    private static func values(_ words: ArraySlice<String>) throws(Failure) -> JSON {
         var members: [JSON.Member] = []
         for word in words {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard sides.count == 2, names.contains(String(sides[0])) else {
+            guard sides.count == 2, (names + ["size-max", "evict"]).contains(String(sides[0]))
+            else {
                 throw .usage(
-                    "expected n=, r=, w=, pr=, pw=, dw=, mode= or atomicity=, not '\(word)'")
+                    "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
+                        + "not '\(word)'")
             }
-            guard !members.contains(where: { $0.name == sides[0] }) else {
+            let name = sides[0] == "size-max" ? "size_max" : String(sides[0])
+            guard !members.contains(where: { $0.name == name }) else {
                 throw .usage("'\(sides[0])' is given twice")
             }
-            members.append(JSON.Member(String(sides[0]), .string(String(sides[1]))))
+            members.append(JSON.Member(name, .string(String(sides[1]))))
         }
-        let body = try invocation.client.send("PUT", path(prefix), body: .object(members))
+        return .object(members)
+    }
+
+    static func set(
+        _ prefix: String, _ words: ArraySlice<String>, _ invocation: CommandInvocation
+    ) throws(Failure) -> String {
+        let body = try invocation.client.send("PUT", path(prefix), body: values(words))
         return try invocation.show(body) { report in
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }
-            let set = names.compactMap { name in
+            var set = names.compactMap { name in
                 text(keyspace?[name]).map { "\(name) = \($0)" }
             }
+            set += bound("prefix", .string(prefix), in: report)
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
                 + " follow each node's settings\n"
@@ -138,13 +181,21 @@ private enum KeyspaceText {
         }
     }
 
-    static func setDatabase(_ number: String, _ mode: String, _ invocation: CommandInvocation)
+    static func setDatabase(
+        _ number: String, _ words: ArraySlice<String>, _ invocation: CommandInvocation
+    )
         throws(Failure) -> String
     {
         let path = "/v1/keyspaces?database=" + AdminClient.encoded(number)
-        let body = try invocation.client.send("PUT", path, body: ["mode": .string(mode)])
+        let body = try invocation.client.send("PUT", path, body: values(words))
         return try invocation.show(body) { report in
-            (databases(report).isEmpty ? "No database is linearizable.\n" : databases(report))
+            guard words.allSatisfy({ $0.hasPrefix("mode=") }) else {
+                let set = bound("database", .integer(Int(number) ?? 0), in: report)
+                let text = set.isEmpty ? "no size bound" : set.joined(separator: ", ")
+                return "Database \(number): \(text)\n" + databases(report) + modeChange(report)
+            }
+            return
+                (databases(report).isEmpty ? "No database is linearizable.\n" : databases(report))
                 + modeChange(report)
         }
     }

@@ -55,6 +55,9 @@ enum Rule: String, CaseIterable, Sendable {
     case transactionsAtomic = "transactions atomic"
     case refusalsHold = "refusals hold"
     case renewedKeysStay = "renewed keys stay"
+    case evictedKeysStayAway = "evicted keys stay away"
+    case onlyCachesEvict = "only caches evict"
+    case sizeBoundsHold = "size bounds hold"
     case strictlySerializable = "strictly serializable"
 
     // Checked by the run itself: malformed traffic, and the time limits after faults have ended.

@@ -37,6 +37,9 @@ final class ClientConnection: ClientStream {
     /// Called with what arrives while no command is outstanding.
     var onMessage: ((Reply) -> Void)?
     var isBroken = false
+    /// Whether the client has stopped reading.
+    var isStalled = false
+    private var unsent: [UInt8] = []
 
     init(place: Int, node: Int, loop: Int, _ wanted: ConsistencyOverride, isObserved: Bool) {
         (self.place, self.node, self.loop) = (place, node, loop)
@@ -76,6 +79,15 @@ final class ClientConnection: ClientStream {
         }
     }
 
+    /// The client reads again.
+    func endStall() {
+        host?.post { [self] in
+            isStalled = false
+            write(exchange(&unsent, with: []))
+            if !isBroken { session?.streamDrained() }
+        }
+    }
+
     // MARK: ClientStream
 
     var peerAddress: String { "client:\(place)" }
@@ -83,7 +95,7 @@ final class ClientConnection: ClientStream {
     var socketPath: String? { nil }
     var descriptor: Int32 { -1 }
     var isPlaintext: Bool { true }
-    var queuedBytes: Int { 0 }
+    var queuedBytes: Int { unsent.count }
     var tookNs: UInt64 { 0 }
     var isClosed: Bool { isBroken }
     private(set) var isReadingPaused = false
@@ -98,6 +110,7 @@ final class ClientConnection: ClientStream {
     }
 
     func write(_ bytes: [UInt8]) {
+        guard !isStalled else { return unsent += bytes }
         parser.append(bytes)
         host?.written.append(self)
     }

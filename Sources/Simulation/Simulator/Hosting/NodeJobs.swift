@@ -80,6 +80,8 @@ final class NodeJobs: JobHost {
         for key in records.keys where page.positions.contains(key.position) {
             guard page.add(RecordKey.head(of: key), records[key] ?? []) else { break }
         }
+        let shards = cluster[place.node].process?.shards ?? []
+        page.dispute(shards.flatMap { $0.plane.loggedKeys(in: empty.positions) })
         workerFreeNs =
             max(workerFreeNs, cluster.timeNs) + UInt64(page.recordCount)
             * cluster.options.jobRecordNs

@@ -168,6 +168,11 @@ final class SessionHost: ClientHost {
         cluster.scans.readPage(scan, place, done: done)
     }
 
+    func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void) {
+        guard let work = state.plane.serve(request, now: now) else { return done(.null) }
+        loop.after(ms: 1) { done(work()) }
+    }
+
     func countHeld(_ done: @escaping (KeyCount) -> Void) {
         post { [self] in done(cluster.scans.countLed(by: place.node)) }
     }

@@ -82,9 +82,11 @@ struct Ambushes {
     private mutating func damage(_ key: ObjectKey, _ node: Int) {
         let bit = UInt8(1) << Int.random(in: 0..<8, using: &random)
         let place = Int.random(in: 0..<1 << 20, using: &random)
-        cluster[node].disk.tamper(key) { record in
-            guard let count = record?.count, count > 0 else { return }
-            record?[place % count] ^= bit
+        if bit < 4 || !cluster[node].disk.loseCell(of: key, at: place) {
+            cluster[node].disk.tamper(key) { record in
+                guard let count = record?.count, count > 0 else { return }
+                record?[place % count] ^= bit
+            }
         }
         noteDamage(of: key, node)
         // The sweeper comes by, and finds it.

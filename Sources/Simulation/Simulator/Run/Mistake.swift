@@ -136,6 +136,7 @@ enum Mistake: Sendable {
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging: [.locks]
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
+        case .evictsLocally, .evictsOtherKeys: [.caches]
         case .skipsTransactionOnce: [.strings, .sets]
         default: nil
         }
@@ -160,7 +161,7 @@ enum Mistake: Sendable {
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
             [.atomicity, .spareNodes]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
-            .storesRefusedWrites, .publishesOwnExpiry:
+            .storesRefusedWrites, .publishesOwnExpiry, .evictsLocally, .evictsOtherKeys:
             [.focus, .sessions]
         case .purgesHeldKeys: [.focus, .sessions, .quickPurges]
         case .checksBeforeSync: [.focus, .quorums, .durability]
@@ -184,7 +185,8 @@ enum Mistake: Sendable {
         case .trustsTreesOfDamage: [.focus, .smallCache]
         case .continuesLife, .ignoresSeenStamps: .focus
         case .servesUnconfirmed: [.focus, .fallbacks, .longRun, .missedFlushes]
-        case .mergeDropsConcurrentAdds, .appliesPatchesOutOfOrder, .keepsRemovedCells:
+        case .mergeDropsConcurrentAdds, .appliesPatchesOutOfOrder, .keepsRemovedCells,
+            .retiresActorsEarly:
             [.collections, .quorums]
         case .removalBeatsUnseenAdd: [.collections, .fallbacks]
         case .purgesLiveCollections: [.collections, .purges]

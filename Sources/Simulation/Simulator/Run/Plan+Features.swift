@@ -25,7 +25,7 @@ extension Plan {
     private mutating func addWorkloads(_ random: inout SeededRandom) {
         workloads = SessionPlan(&random)
         workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)
-        options.keyEventClasses = [.keyeventChannel, .expired]
+        options.keyEventClasses = [.keyeventChannel, .expired, .evicted]
         // A transaction takes several round trips, and waits for others.
         options.consistency.timeoutMs = 1000
         options.weather.messageMs = min(options.weather.messageMs, 10)
@@ -57,7 +57,9 @@ extension Plan {
         wishes = Reshaping.Wish.allCases + [.join, .leave]
         stepMsMax = 2 * options.weather.messageMs + 4
         let pool =
-            Feature.allCases.filter { $0 != .jobs && $0 != .leases } + [.registers, .transfers]
+            Feature.allCases.filter { ![.jobs, .leases, .caches].contains($0) } + [
+                .registers, .transfers,
+            ]
         let features =
             mistake.features
             ?? (needs.contains(.jobs) ? [.jobs] : Array(pool.shuffled(using: &random).prefix(2)))

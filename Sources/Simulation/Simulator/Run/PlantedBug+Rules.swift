@@ -65,6 +65,8 @@ extension PlantedBug {
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
         case .hidesScriptWrites, .storesRefusedWrites: [.refusalsHold]
         case .publishesOwnExpiry, .purgesHeldKeys: [.renewedKeysStay]
+        case .evictsLocally: [.evictedKeysStayAway]
+        case .evictsOtherKeys: [.onlyCachesEvict]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
             [.transactionsAtomic]
         case .leavesOutOfTurn: [.inTheirTurn]
@@ -87,7 +89,8 @@ extension PlantedBug {
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
         case .keepsRemovedCells: [.replicasEqual]
-        case .appliesPatchesOutOfOrder, .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd,
+        case .appliesPatchesOutOfOrder, .retiresActorsEarly, .mergeDropsConcurrentAdds,
+            .removalBeatsUnseenAdd,
             .purgesLiveCollections:
             [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge]
         // A request in flight brings the value back, or shows it.

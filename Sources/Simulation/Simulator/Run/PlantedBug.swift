@@ -104,7 +104,7 @@ public struct PlantedBug: Sendable {
             .purgeReusesActors:
             [.data]
         case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections,
-            .appliesPatchesOutOfOrder, .keepsRemovedCells:
+            .appliesPatchesOutOfOrder, .keepsRemovedCells, .retiresActorsEarly:
             [.data]
         case .writesToFormerOnly, .countsStandInsForAll, .believesNewcomers, .dropsWhileRead,
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
@@ -248,6 +248,7 @@ public struct PlantedBug: Sendable {
         case .watermarkFollowsClock: ("the purge watermark ignores a flush's timestamps", 100)
         case .expiresUnseenIncrements: ("a purged deadline expires a new counter", 300)
         case .appliesPatchesOutOfOrder: ("a patch is applied without the writes before it", 100)
+        case .retiresActorsEarly: ("actors are retired without a proof", 3000)
         case .keepsRemovedCells: ("the record of a removed cell stays", 1000)
         case .mergeDropsConcurrentAdds: ("a merge drops one side's concurrent elements", 30)
         case .removalBeatsUnseenAdd: ("a deletion removes elements that it has not seen", 300)
@@ -289,6 +290,8 @@ public struct PlantedBug: Sendable {
         case .hidesScriptWrites: ("a script's error after a write says not-done", 100)
         case .storesRefusedWrites: ("a write is stored although its quorum is full", 300)
         case .publishesOwnExpiry: ("a stale replica publishes an expiry", 1000)
+        case .evictsLocally: ("an eviction is not replicated", 100)
+        case .evictsOtherKeys: ("keys of a nested keyspace are evicted", 100)
         case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)
         case .tearsAfterRestart: ("intents are not loaded after a crash", 1000)
         case .dropsIntents: ("an intent is dropped without its decision", 1000)

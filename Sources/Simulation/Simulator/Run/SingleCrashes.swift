@@ -7,12 +7,20 @@ struct SingleCrashes {
 
     var isNodeDown: Bool { down != nil }
 
+    /// A node that has yet to learn the cluster's time refuses commands and can recover no
+    /// transaction, so it still counts as the one that is down.
+    private static func areAllServing(_ cluster: Cluster) -> Bool {
+        cluster.members.allSatisfy {
+            $0.process?.shards.allSatisfy { $0.plane.clockJudgement == .sound } ?? true
+        }
+    }
+
     mutating func step(_ cluster: Cluster, mayCrash: Bool, _ random: inout SeededRandom) {
         guard cluster.timeNs >= dueNs else { return }
         if let node = down.take() {
             cluster.start(node)
             dueNs = cluster.timeNs + 400_000_000
-        } else if mayCrash, random.oneIn(30),
+        } else if mayCrash, Self.areAllServing(cluster), random.oneIn(30),
             let node = cluster.members.randomElement(using: &random)
         {
             cluster.trace.note(.faults, node.name, Fault.crash.name)

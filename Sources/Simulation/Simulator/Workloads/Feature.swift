@@ -16,6 +16,8 @@ enum Feature: String, CaseIterable {
     case waiters
     /// Cluster-wide jobs beside writes.
     case jobs
+    /// Keyspaces with a size bound, beside keys that must not be evicted.
+    case caches
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
@@ -81,7 +83,7 @@ enum Feature: String, CaseIterable {
             ]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
-        case .leases, .waiters, .jobs: []
+        case .leases, .waiters, .jobs, .caches: []
         }
     }
 
@@ -91,6 +93,7 @@ enum Feature: String, CaseIterable {
         case .strings, .bank, .registers, .transfers, .locks, .jobs: ["GET", key]
         case .queues, .leases, .waiters: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
+        case .caches: ["DUMP", key]
         case .hashes: ["HVALS", key]
         case .streams: ["XLEN", key]
         case .sortedSets: ["ZRANGE", key, "0", "-1"]

@@ -19,6 +19,7 @@ struct GroupChecker {
     mutating func check(_ group: KeyGroup) {
         guard group.feature != .leases else { return checkLease(group) }
         guard group.feature != .jobs else { return checkJobs(group) }
+        guard group.feature != .caches else { return checkCache(group) }
         acknowledged += group.calls.count(where: \.isAcknowledged)
         checkOrder(group)
         checkRefusals(group)

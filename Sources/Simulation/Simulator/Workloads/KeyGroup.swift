@@ -22,11 +22,18 @@ final class KeyGroup {
     var contents: [[String]] = []
     /// Whether a subscriber was told that one of its keys has expired.
     var hasExpiredEvent = false
+    /// The keys whose eviction a subscriber was told of.
+    var evictedKeys: [String] = []
 
     init(_ feature: Feature, _ mode: ConsistencyMode, number: Int, createdNs: UInt64) {
         (self.feature, self.mode, self.createdNs) = (feature, mode, createdNs)
         // The keys of some groups share a slot.
         let name = number % 4 == 0 ? "{\(number)}" : "\(number)"
+        if feature == .caches {
+            let (cache, kept) = Caches.prefixes(of: mode)
+            keys = ["\(cache)\(name):0", "\(cache)\(name):1", "\(kept)\(name):2"]
+            return
+        }
         let prefix = "\(Self.prefix(of: mode))\(name):"
         keys =
             feature == .jobs ? (0..<24).map { "\(prefix)\($0)/" } : (0..<3).map { "\(prefix)\($0)" }

@@ -51,8 +51,12 @@ final class SessionWorkloads {
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
+            (.caches, Caches(scene)),
         ]
-        routines = all.filter { plan.features.contains($0.feature) }
+        let hasBounds = scene.cluster.options.featureLevel >= .sizeBounds
+        routines = all.filter {
+            plan.features.contains($0.feature) && (hasBounds || $0.feature != .caches)
+        }
     }
 
     /// Creates a keyspace for each mode other than the nodes' own.
@@ -69,6 +73,17 @@ final class SessionWorkloads {
                 }
             }
             if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
+        }
+        guard routines.contains(where: { $0.feature == .caches }) else { return }
+        for change in plan.modes.flatMap({ Caches.changes(for: $0, &random) }) {
+            cluster.governance.propose(change, at: 1)
+            let isReady = wait {
+                cluster.members.flatMap { $0.process?.shards ?? [] }.map(\.topology).allSatisfy {
+                    $0.linearizable.change == nil
+                        && (try? $0.applying(change, clusterIsEmpty: false))?.epoch == $0.epoch
+                }
+            }
+            if !isReady { return scene.fail(.everythingWorksAgain, "no cache is created") }
         }
     }
 
@@ -180,7 +195,8 @@ final class SessionWorkloads {
             scene.fail(.everythingWorksAgain, "\(feature.rawValue) are not served")
         }
         for group in groups where group.feature != .jobs {
-            for key in group.keys.prefix(group.feature.requests.isEmpty ? 1 : .max) {
+            let hasOneKey = group.feature.requests.isEmpty && group.feature != .caches
+            for key in group.keys.prefix(hasOneKey ? 1 : .max) {
                 var call: Call?
                 let isServed = wait(stepMs: 5) {
                     if call?.isAcknowledged == true { return true }

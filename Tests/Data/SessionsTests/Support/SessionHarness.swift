@@ -133,6 +133,10 @@ final class SessionHarness: ClientHost {
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
     func apply(_ event: consuming ShardEvent) { events.append(event) }
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) { done(.unreadable) }
+    func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void) {
+        done(.null)
+    }
+
     func countHeld(_ done: @escaping (KeyCount) -> Void) { done(.none) }
     func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { false }
     func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void) { done(HotKeys(adding: []), 1) }

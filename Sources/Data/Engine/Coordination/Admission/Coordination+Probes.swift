@@ -50,7 +50,7 @@ extension Coordination {
             let pending = logs.all[partition.index].state?.pending[request.key]
             var staged = store.copyForLog(handle, as: pending?.object)
             logs.stage(.probe, in: &staged, nowMs: nowMs, &context)
-            let index = logs.log(staged, partition, &store, &context)
+            let index = logs.log(staged, partition, &store, &context) ?? 0
             hold(.ok, to: probe, until: index, isWrite: true, partition, &context)
             return .wait(.retry)
         }

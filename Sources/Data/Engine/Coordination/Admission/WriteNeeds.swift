@@ -18,7 +18,7 @@ struct WriteNeeds: Sendable {
     var space: Space
     /// Whether it takes elements, which are lost to the client if it gets no reply.
     var consumes = false
-    /// Whether it changes part of a value. A fallback node needs the whole value for that.
+    /// Whether it changes part of a value. Below level 4, a fallback node needs all of it.
     var isPartial = false
 
     init(_ space: Space, isPartial: Bool = false) {

@@ -30,7 +30,7 @@ struct WriteOutlook {
         unreached = context.routing.unreachedPlaces(of: replicas)
         full = context.fullPeers
         hasReserve = context.routing.featureLevel >= .diskReserve
-        guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context.settings) else {
+        guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context) else {
             return
         }
         fallbacks = replicas.fallbacks.filter {
@@ -39,10 +39,10 @@ struct WriteOutlook {
     }
 
     @inline(__always)
-    static func fitsHint(_ needs: WriteNeeds, size: Int, _ settings: borrowing ShardSettings)
+    static func fitsHint(_ needs: WriteNeeds, size: Int, _ context: borrowing ShardContext)
         -> Bool
     {
-        size <= settings.valueSizeMax || !needs.isPartial
+        size <= context.settings.valueSizeMax || !needs.isPartial || context.usesPages
     }
 
     /// Whether this node, and enough others for the quorum, have disk space for the write.

@@ -29,7 +29,7 @@ enum Evaluator {
                 importing: record, handle: handle, as: shown, &store, &context)
             guard case .write = evaluation,
                 !WriteOutlook.hasSpace(for: request, WriteNeeds(.growth), size: 0, &context)
-            else { return evaluation }
+            else { return bounded(evaluation, request, &context) }
             return .reply(CoordinationError.diskFull)
         }
         return store.withEntry(handle) { entry in
@@ -61,10 +61,16 @@ enum Evaluator {
             }
             let token = request.key.token(for: object.sighting)
             let values = object.siblings(nowMs: context.now.wallMs).map { Reply.bulk($0) }
-            return .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
+            evaluation = .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
         case .dynamoExport:
             let object = shown?.object ?? cached.object
             let isLive = object.isLive(nowMs: context.now.wallMs)
+            if isLive, case let sizeMax = context.settings.replySizeMax, object.isPaged,
+                object.cellsSize > sizeMax
+            {
+                return .reply(
+                    .error(CommandFailure.replyTooLarge(sizeMax: sizeMax).text), isFound: true)
+            }
             return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(&cached, as: shown, &context))
         case .idleTime: return .reply(idleTime(&cached, context.now))
@@ -75,6 +81,8 @@ enum Evaluator {
         case .dynamoPut(let token, let value):
             evaluation = put(value, token, &cached, request, &context)
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
+        case .evict(let version):
+            evaluation = evict(request.key, cached.object, version: version, &context)
         // Only a read repair asks whether it would write.
         case .step: return .reply(.ok)
         case nil, .dynamoImport, .transaction, .optimisticRead:
@@ -90,11 +98,14 @@ enum Evaluator {
             if !request.hasOwnClock {
                 input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
             }
+            if request.mayStream, let handle = beginStreaming(request, input, &context) {
+                return .reply(handle, isFound: true)
+            }
             let outcome = request.operation.evaluate(input)
             guard let mutation = outcome.mutation,
                 !outcome.isRedundant || mayMissWrites(request, &context)
             else {
-                return .reply(outcome.reply, isFound: input.exists)
+                return bounded(.reply(outcome.reply, isFound: input.exists), request, &context)
             }
             if mutation.writesCollection, let refusal = refusalOfCollections(context) {
                 return .reply(refusal)
@@ -109,7 +120,7 @@ enum Evaluator {
         {
             return .reply(CoordinationError.diskFull)
         }
-        return evaluation
+        return bounded(evaluation, request, &context)
     }
 
     /// Whether another replica may have a write of the key that the command has not seen.
@@ -178,12 +189,20 @@ enum Evaluator {
         if cached.object.showsCollection(nowMs: context.now.wallMs) {
             return .reply(.error(CommandFailure.wrongType.text))
         }
-        let seen: Sighting
+        var seen: Sighting
         do {
             seen = try ContextToken.decode(
                 token, of: request.key.bytes, database: request.key.database.number)
         } catch {
             return .reply(.error(error.text))
+        }
+        if seen.context.hasRetiredActors {
+            // A floor that this replica lacks may be forged, or from another cluster.
+            var known = seen.context
+            known.filterExceptions { !$0.isFloor || cached.object.context.contains($0) }
+            seen = Sighting(
+                known, marks: seen.marks.filter { known.highestCounter(of: $0.actor) >= $0.counter }
+            )
         }
         let unseen = cached.object.entries.count { !seen.context.contains($0.dot) }
         guard isPlausible(seen.context, &cached, context.now) else {

@@ -14,7 +14,7 @@ extension Evaluator {
         let count = context.counters.reads &+ context.counters.writes
         var input = EvaluationInput(
             object, nowMs: context.now.wallMs, valueSizeMax: context.settings.valueSizeMax,
-            collectionSizeMax: context.settings.collectionSizeMax,
+            collectionSizeMax: context.collectionSizeMax,
             randomSeed: context.now.monotonicNs ^ count << 40)
         input.replySizeMax = context.settings.replySizeMax
         input.storesActiveTime = context.routing.featureLevel >= .recentCommands
@@ -28,7 +28,12 @@ extension Evaluator {
         _ context: inout ShardContext
     ) -> Evaluation {
         let evaluation = evaluate(request, on: &entry, as: shown, &context)
-        var work = request.operation.searchesCollection ? Int(entry.size) : 0
+        guard !entry.object.isCorrupt, shown?.object.isCorrupt != true else {
+            return .reply(CoordinationError.unreadable)
+        }
+        var work =
+            request.operation.searchesCollection
+            ? min(entry.object.memorySize, context.settings.cacheBytesMax / 4) : 0
         switch evaluation {
         case .reply(let reply, _), .write(let reply, _):
             work += Operation.storingCost * reply.memorySize

@@ -38,6 +38,10 @@ extension Evaluator {
             return .reply(refusal)
         }
         let present = shown?.object ?? store.copy(of: handle)
+        // Comparing them would read all of it into memory.
+        guard !present.isPaged || present.cellsSize <= 8 * record.count + 1 << 20 else {
+            return .reply(Self.unfit)
+        }
         if present.stands(for: incoming, nowMs: nowMs) { return .reply(Self.kept) }
         if isWithinBounds(incoming, context),
             areDotsNew(incoming, present, handle: handle, &store, &context)
@@ -60,7 +64,7 @@ extension Evaluator {
         incoming.valueSizeMax <= context.settings.valueSizeMax
             && incoming.payloadSize
                 <= (incoming.needsCollections
-                    ? context.settings.collectionSizeMax : context.settings.siblingBytesMax)
+                    ? context.collectionSizeMax : context.settings.siblingBytesMax)
             && Incarnation.isPlausible(incoming.context.newestEpochMs(), wallMs: context.now.wallMs)
             && incoming.latestStamp.wallMs
                 <= context.now.wallMs + clockDifferenceMsMax

@@ -138,9 +138,10 @@ extension Coordination {
             forward.endsNs = endsNs
             return forward.wasLate
         }
-        let operation =
+        var operation =
             request.stableSinceNs == 0
             ? request.operation : forwardedRead(request, to: node, context)
+        if request.mayStream { operation = StreamedRead.wrap(operation) }
         let message = PeerMessage.forward(
             id: isSecondTry == true ? number | ForwardRequest.secondTry : number,
             consistency: consistency,

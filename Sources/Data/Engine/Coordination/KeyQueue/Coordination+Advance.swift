@@ -101,7 +101,9 @@ extension Coordination {
         if wait == .forwardedBatch { return extendBatch(of: lane, with: id, &context) }
         // It may run without a lookup of its own, which the statistics count for each command.
         if replicas(of: request.key, &context).isHeldHere {
-            _ = store.find(request.key, &context)
+            if let handle = store.find(request.key, &context), store.arePagesCold(context.now) {
+                prefetchPages(for: command, handle, &store, &context)
+            }
         } else if case .reading = queues[queues[lane].queue].state {
             context.counters.fallbackCommands += 1
         }
@@ -184,6 +186,15 @@ extension Coordination {
             let connection = ConnectionKey(command.request.origin, command.request.key)
             return ownWrites.contains(connection) ? .wait(.ownWrite) : .forward
         }
+        if !store.copies.incoming.isEmpty,
+            store.copies.isFarBehind(command.request.key, context.now),
+            !command.request.isTransactionStep, !command.request.operation.isTransaction,
+            context.routing.canReachPrimary(of: replicas)
+        {
+            if command.request.mayBeForwarded { return .forward }
+            refuse(command.request, CoordinationError.unverified, .unreadable, &context)
+            return .done
+        }
         guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
         if startupLinks.isWaiting,
             startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)
@@ -205,6 +216,7 @@ extension Coordination {
             if let line { return .wait(line) }
         }
         guard let handle = found else { return .load(ofHints: false) }
+        if awaitsPages(command, handle, &store, &context) { return .wait(.retry) }
         return attempt(command, on: handle, replicas, &store, &context)
     }
 

@@ -98,6 +98,14 @@ extension Coordination {
         // A late write is applied, since the costly part is done.
         case .write, .check, .cellQuery: serve(waiter.work, handle, &store, &context)
         case .copy(let id, let node, let record, let fetches):
+            // A long copy must not be lost because its read has timed out.
+            if reads.rounds[id]?.isDetached != false, !store.copies.incoming.isEmpty,
+                case let key = store.withEntry(handle, { $0.key }),
+                let delta = store.takeFetched(key, from: node),
+                store.copies.complete(holding: delta.head) != nil
+            {
+                _ = store.merge(delta, into: handle, .pushed, &context)
+            }
             mergeCopy(record, of: id, from: node, fetches: fetches, &store, &context)
         }
     }

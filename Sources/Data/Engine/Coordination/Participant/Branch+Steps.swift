@@ -38,7 +38,9 @@ extension Branch {
         switch evaluation {
         case .reply(let reply, let isFound):
             // The transaction fails as a whole, and not this command.
-            guard reply != CoordinationError.diskFull else { return reply }
+            guard reply != CoordinationError.diskFull, reply != TransactionStep.boundExceeded else {
+                return reply
+            }
             context.counters.reads += 1
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             result = reply
@@ -56,6 +58,7 @@ extension Branch {
             result = reply
         case .write: fatalError("the operation may not run in a transaction")
         }
+        guard !staged.isCorrupt else { return CoordinationError.unreadable }
         if isInBlock, case let size = result.memorySize, size >= Self.countedReplySizeMin {
             repliedBytes += size
             if repliedBytes > TransactionStep.repliesBytesMax {
@@ -99,7 +102,9 @@ extension Branch {
     mutating func prepare() -> Reply {
         invariant(!isPrepared, "a branch was prepared twice")
         guard hasWrites else { return .null }
-        let record = ReplicaStore.record(of: staged)
+        guard let record = ReplicaStore.record(of: staged) else {
+            return CoordinationError.unreadable
+        }
         self.record = record
         return record.count <= TransactionStep.recordsSizeMax ? .bulk(record) : .integer(0)
     }

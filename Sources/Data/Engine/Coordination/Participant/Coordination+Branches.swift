@@ -110,7 +110,7 @@ extension Coordination {
             (inner.operation, inner.usesReserve) = (operation, step.usesReserve)
             branches[at: index].setClock(step.nowMs)
             let reply = branches[at: index].run(inner, partOf: command, &context) {
-                store.stage($0, in: &$1.staged, nowMs: $1.nowMs, &$2)
+                store.stage($0, in: &$1.staged, nowMs: $1.nowMs, mayRetire: $1.isComplete, &$2)
             }
             respond(to: request.origin, reply, &context)
         case .prepare:
@@ -155,10 +155,13 @@ extension Coordination {
         var record: [UInt8]
         if let index, store.canCommit(branches[at: index].staged, to: handle, &context) {
             record = store.commit(branches[at: index].staged, record: known, to: handle, &context)
+            guard !record.isEmpty else {
+                return respond(to: request.origin, CoordinationError.notMerged, &context)
+            }
             record =
                 known
                 ?? (Object.isOutline(record: record.span)
-                    ? store.copy(of: handle).encoded() : record)
+                    ? store.copy(of: handle).encodedForPeer() : record)
         } else if let (delta, sent) = delta(
             of: index.map { branches[at: $0] }, or: known, handle, &store, &context)
         {
@@ -192,8 +195,10 @@ extension Coordination {
         of branch: Branch?, or given: [UInt8]?, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> (Delta, record: [UInt8])? {
-        if let branch {
-            let record = branch.record ?? ReplicaStore.record(of: branch.staged)
+        if let branch, !branch.staged.isCorrupt {
+            guard let record = branch.record ?? ReplicaStore.record(of: branch.staged) else {
+                return nil
+            }
             let isPatch = ObjectPatch.isPatch(record)
             var delta = Delta(head: branch.staged.entry.object, headRecord: isPatch ? nil : record)
             if isPatch,
@@ -213,10 +218,9 @@ extension Coordination {
         if context.routing.flushStamp > .zero, delta.head.hasEvent(upTo: context.routing.flushStamp)
         {
             delta.head.dropEntries(upTo: context.routing.flushStamp)
-            let rest = delta.head.encoded()
-            return (Delta(head: delta.head, headRecord: rest), rest)
+            return (Delta(head: delta.head, headRecord: nil), delta.head.encodedForPeer())
         }
-        return (delta, delta.fingerprint == before ? given : delta.head.encoded())
+        return (delta, delta.fingerprint == before ? given : delta.head.encodedForPeer())
     }
 
     // MARK: Ending

@@ -45,11 +45,13 @@ extension Coordination {
         else { return respond(to: request.origin, .null, &context) }
         for handle in handles { store.pin(handle) }
 
+        var reply = Reply.ok
         var hold = Hold(batch: 0, isDurable: context.settings.acknowledgesDurable)
         for (key, handle) in zip(keys, handles) {
             let branch = branches.remove(key)
             if branch.hasWrites {
                 let size = store.commit(branch.staged, record: nil, to: handle, &context).count
+                if size == 0 { reply = CoordinationError.notMerged }
                 context.counters.writes += 1
                 context.work.noteStored(bytes: size)
                 hold = Hold(
@@ -65,7 +67,7 @@ extension Coordination {
             end(branch, mayCommit: false, &store, &context)
         }
         if hold.isDurable { context.syncSoon() }
-        respond(to: request.origin, .ok, after: hold, &context)
+        respond(to: request.origin, reply, after: hold, &context)
     }
 
     /// The key's entry, if its branch can be stored there at once and nowhere else.

@@ -74,7 +74,7 @@ extension Coordination {
         if request.stableSinceNs != 0 { return TransactionStep.busy }
         switch request.operation.engineOperation {
         case .transaction: return CoordinationError.blockNotAtomic
-        case .dynamoImport: return Evaluator.unfit
+        case .dynamoImport, .evict: return Evaluator.unfit
         case .step(let step):
             return request.locking == .claims && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
@@ -181,6 +181,7 @@ extension Coordination {
             return .wait(line)
         }
         guard let handle = found else { return .load(ofHints: false) }
+        if awaitsPages(command, handle, &store, &context) { return .wait(.retry) }
         guard pending != nil || logs.isCurrent(request.key, partition, &context) else {
             return .read(handle, context.routing.logReplicas(of: partition))
         }
@@ -204,7 +205,10 @@ extension Coordination {
         if injected(.expiresWithoutLogging) { removal = nil }
         if let removal, !staged.base.isVacated {
             logs.stage(.plain(removal), in: &staged, nowMs: context.now.wallMs, &context)
-            last = logs.log(staged, partition, &store, &context)
+            guard let entry = logs.log(staged, partition, &store, &context) else {
+                return .wait(.retry)
+            }
+            last = entry
             staged = store.copyForLog(handle, as: staged.entry.object)
         }
         if request.locking == .claims {
@@ -255,7 +259,9 @@ extension Coordination {
                     exists: staged.entry.object.isLive(nowMs: nowMs))
                 noteChange(by: request, events: events, context.feed)
             }
-            let index = logs.log(staged, partition, &store, &context)
+            guard let index = logs.log(staged, partition, &store, &context) else {
+                return respond(to: request.origin, CoordinationError.unreadable, &context)
+            }
             hold(reply, to: command, until: index, isWrite: true, partition, &context)
         }
     }

@@ -122,9 +122,12 @@ extension Coordination {
     ) {
         let entry: UInt64
         if let branch = lock.branch {
-            entry = logs.log(
-                branch.staged, record: branch.record, sinceNs: branch.startedNs, partition, &store,
-                &context)
+            guard
+                let index = logs.log(
+                    branch.staged, record: branch.record, sinceNs: branch.startedNs, partition,
+                    &store, &context)
+            else { return respond(to: command.request.origin, TransactionStep.lost, &context) }
+            entry = index
         } else {
             entry = logs.append(
                 .write(PeerKey(lock.key), record: record ?? []), to: partition, sinceNs: 0, &context

@@ -23,12 +23,13 @@ extension PartitionLogs {
         return staged.write(mutation, counter: counter, nowMs: nowMs, &context)
     }
 
-    /// Appends the staged writes, and returns the entry's index.
+    /// Appends the staged writes, and returns the entry's index; nil if a page is corrupt.
     mutating func log(
         _ staged: StagedObject, record: [UInt8]? = nil, sinceNs: UInt64? = nil,
         _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> UInt64 {
-        let (key, record) = (staged.entry.key, record ?? ReplicaStore.record(of: staged))
+    ) -> UInt64? {
+        guard let record = record ?? ReplicaStore.record(of: staged) else { return nil }
+        let key = staged.entry.key
         context.counters.writes += 1
         context.counters.logWrites += 1
         context.work.noteStored(bytes: record.count)

@@ -107,6 +107,7 @@ extension Coordination {
         // There is always one event: it carries the new ranking to w replicas.
         let seen = Self.lift(overwrite, handle, &store).sighting
         let (record, _) = store.apply(.dynamo(value: nil, seen: seen), to: handle, &context)
+        guard !record.isEmpty else { return fail(overwrite, &context) }
         if let queue = queues.queue(of: first.key), case .reading(let id) = queues[queue].state {
             _ = reads.rounds.update(id) { $0.isStale = true }
         }

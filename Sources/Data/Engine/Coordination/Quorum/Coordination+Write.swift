@@ -28,10 +28,16 @@ extension Coordination {
         if needs.consumes, rejectAfterFailure(command, replicas, &context) { return }
         context.counters.writes += 1
         if store.isFallbackCopy(handle) { context.counters.fallbackWrites += 1 }
+        let mayRetire = needs.isPartial && command.request.readsMajority(of: replicas)
         let (record, dot) =
             context.feed.isOn
-            ? applyNotingChange(mutation, for: command.request, handle, &store, &context)
-            : store.apply(mutation, to: handle, &context)
+            ? applyNotingChange(
+                mutation, for: command.request, handle, mayRetire: mayRetire, &store, &context)
+            : store.apply(mutation, to: handle, mayRetire: mayRetire, &context)
+        guard !record.isEmpty else {
+            context.counters.writes -= 1
+            return respond(to: command.request.origin, CoordinationError.unreadable, &context)
+        }
         var reply = reply
         if case .dynamo(_, let seen) = mutation {
             let exceptionsMax = context.settings.tokenExceptionsMax
@@ -86,10 +92,10 @@ extension Coordination {
             deadlineNs: context.atLeastATick(command.deadlineNs), wantsReports: wantsReports,
             order: context.counters.writes,
             replay: WriteRound.Replay(command, beside: writes.bytes),
-            whole: ObjectPatch.isPatch(record) ? ObjectSnapshot(store.copy(of: handle)) : nil
+            whole: ObjectPatch.isPatch(record) ? store.snapshotForHint(handle, context) : nil
         )
         round.isPartial = needs.isPartial || needs.consumes
-        round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context.settings)
+        round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context)
         round.usesReserve =
             !context.fullPeers.isEmpty
             && WriteOutlook(command.request, needs, size: size, replicas, &context).usesReserve

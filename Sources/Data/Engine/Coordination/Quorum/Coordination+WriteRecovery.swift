@@ -37,8 +37,12 @@ extension Coordination {
         let unused = round.replicas.fallbacks.filter { round.place(of: $0) == nil }
         // A coordinating fallback comes first, so that it always stores its own write.
         let fallback = unused.contains(own) ? own : unused.first { context.routing.canReach($0) }
-        if let fallback, !round.quorum.isDecided, newPlace < PlaceSet.placesMax,
-            let record = round.recordForFallback(at: place)
+        // This node keeps no patch, and a fallback's chain of them should have no gap.
+        let isChained =
+            context.usesPages && ObjectPatch.isPatch(round.record)
+            && !context.routing.canReach(target)
+        if let fallback, !round.quorum.isDecided || isChained, newPlace < PlaceSet.placesMax,
+            let record = round.recordForFallback(at: place, takesPatches: context.usesPages)
         {
             context.counters.sloppyWrites += 1
             var replaced = round.replicas.holderPlace(of: target) ?? place
@@ -156,19 +160,21 @@ extension Coordination {
 extension WriteRound {
     /// How this node remembers that `target` has missed the write.
     fileprivate func hint(for target: NodeNumber) -> Coordination.Notice {
-        whole == nil
+        !ObjectPatch.isPatch(record)
             ? .keepHint(key, record: record, target: target, write: nil)
             : .missedWrite(key, target: target)
     }
 
-    /// What a fallback keeps for a failed place. It cannot complete a patch, so it gets a large
-    /// collection whole, and only if the quorum depends on that.
-    fileprivate func recordForFallback(at place: Int) -> [UInt8]? {
-        guard let whole else { return record }
+    /// What a fallback keeps for a failed place. It gets a large collection whole only if the
+    /// quorum depends on that.
+    fileprivate func recordForFallback(at place: Int, takesPatches: Bool) -> [UInt8]? {
+        guard ObjectPatch.isPatch(record) else { return record }
         var without = quorum
-        guard case .reject = without.apply(.failed(place)), fitsHint
-        else { return nil }
-        return whole.object.encoded()
+        if let whole, fitsHint, case .reject = without.apply(.failed(place)) {
+            return whole.object.encoded()
+        }
+        let record = record
+        return takesPatches && !Object.isOutline(record: record.span) ? record : nil
     }
 }
 

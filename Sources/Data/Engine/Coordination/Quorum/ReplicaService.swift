@@ -69,7 +69,7 @@ enum ReplicaService {
         {
             return .wrote(id: id, isDurable: isDurable)
         }
-        let record = store.withObject(handle) { $0.encoded() }
+        let record = store.withObject(handle) { $0.encodedForPeer() }
         return .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
     }
 
@@ -84,6 +84,7 @@ enum ReplicaService {
         {
             return context.refuse(id, .diskFull, link)
         }
+        guard !store.isCorrupt(handle) else { return context.refuse(id, .unreadable, link) }
         context.counters.replicaReads += 1
         var isDurable = context.settings.acknowledgesDurable
         if injected(.checksBeforeSync) { isDurable = false }
@@ -107,7 +108,7 @@ enum ReplicaService {
         guard !object.isUnknown else { return [] }
         // Other background work has no usable copy to complete a patch with.
         guard [nil, .inquiry, .expiry].contains(BackgroundRequestKind(of: id)) else {
-            return object.encoded()
+            return ReplicaStore.wholeOrOutline(object, context)
         }
         return store.record(of: object, in: handle, for: fingerprint, context)
     }
@@ -117,6 +118,9 @@ enum ReplicaService {
         _ query: [UInt8], _ id: UInt64, handle: CacheHandle, link: LinkID,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if let request = try? CopyRequest(decoding: query) {
+            return serve(request, id, handle: handle, link: link, &store, &context)
+        }
         guard let query = try? CellQuery(decoding: query) else {
             return context.refuse(id, .corrupt, link)
         }

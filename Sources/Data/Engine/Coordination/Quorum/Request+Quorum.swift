@@ -80,3 +80,11 @@ extension Operation {
         return false
     }
 }
+
+extension Request {
+    /// Whether its coordinator would have noticed that its own copy has lost an old write.
+    func readsMajority(of replicas: ReplicaSet) -> Bool {
+        replicas.isHeldHere && operation.kind != .blindWrite
+            && 2 * consistency.bounded(by: replicas.primaries).r > replicas.primaries
+    }
+}

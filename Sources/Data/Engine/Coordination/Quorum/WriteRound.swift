@@ -59,7 +59,7 @@ struct WriteRound: InFlight {
     /// Greater for a later write.
     let order: UInt64
     let replay: Replay?
-    /// The object that was written, if `record` is a patch.
+    /// See `ReplicaStore.snapshotForHint`.
     var whole: ObjectSnapshot?
     /// See `WriteNeeds` and `WriteOutlook`.
     var isPartial = false

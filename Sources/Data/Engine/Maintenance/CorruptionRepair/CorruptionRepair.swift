@@ -44,6 +44,8 @@ struct CorruptionRepair: MaintenanceJob {
         /// The merge of the copies so far.
         var object = Object()
         var copies = 0
+        /// The copies that were too large for one message.
+        var outlines: [(node: NodeNumber, context: CausalContext)] = []
 
         var hasAllIntactCopies: Bool { copies > 0 && copies == intact }
         var isEnough: Bool { copies >= needed || hasAllIntactCopies && isBackground }
@@ -114,6 +116,7 @@ struct CorruptionRepair: MaintenanceJob {
         case .restore(let key):
             if let handle = store.peek(key) { return store.rewrite(handle: handle, &context) }
             // Loading it starts its repair. Without room for that, a later scan finds it again.
+            if !store.suspects.contains(key) { store.suspects.insert(key) }
             let task = BackgroundRequestKind.rescue.id(0)
             _ = KeyLoad.begin(key, task: task, awaitsRepair: true, &store, &context)
         case .settleStamps(let key):
@@ -179,7 +182,7 @@ struct CorruptionRepair: MaintenanceJob {
     ) {
         var object: Object?
         if let fetched = FetchResponse(response.message) {
-            object = fetched.object
+            object = fetched.head
             if object == nil { context.counters.corruptRecords += 1 }
         }
         if let found = object, !context.clock.accepts(found.latestStamp, context.now) {
@@ -193,7 +196,11 @@ struct CorruptionRepair: MaintenanceJob {
             if response.message.refusal == .unreadable { repair.intact -= 1 }
             if let object {
                 repair.copies += 1
-                _ = repair.object.merge(object)
+                if object.cellGeneration == nil {
+                    _ = repair.object.merge(object)
+                } else {
+                    repair.outlines.append((response.node, object.context))
+                }
             }
             invariant(repair.copies <= repair.intact, "a replica was counted twice")
         }
@@ -238,21 +245,24 @@ struct CorruptionRepair: MaintenanceJob {
     ) {
         repairs.cancel(entry.id)
         let repair = entry.pending
-        if repair.isEnough { return store.finishRepair(of: repair.key, repair.object, &context) }
-        store.abandonRepair(of: repair.key, repair.object, copies: repair.copies, &context)
+        guard repair.isEnough else {
+            return store.abandonRepair(
+                of: repair.key, repair.object, copies: repair.copies - repair.outlines.count,
+                &context)
+        }
+        guard !repair.outlines.isEmpty else {
+            return store.finishRepair(of: repair.key, repair.object, &context)
+        }
+        outbox.post(
+            .cellFetches(
+                CopiedRepair(key: repair.key, object: repair.object, outlines: repair.outlines)),
+            &context)
     }
 }
 
 extension FetchResponse {
     /// Empty if the replica has none; nil if its record cannot be decoded.
-    var object: Object? {
-        switch self {
-        case .record(let record): try? Object(decoding: record)
-        case .absent: Object()
-        }
-    }
-
-    /// The same without the cells of a large collection.
+    /// It may lack the cells of a large collection.
     var head: Object? {
         if case .record(let record) = self { try? Object(headOfSent: record) } else { Object() }
     }

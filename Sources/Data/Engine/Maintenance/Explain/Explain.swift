@@ -104,7 +104,8 @@ struct Explain: MaintenanceJob {
         let node = context.routing.node
         switch load.outcome {
         case .loaded(let handle):
-            let own = store.copy(of: handle)
+            var own = store.copy(of: handle)
+            if own.isPaged, let outline = try? Object(head: own.outline()) { own = outline }
             copy = own.isUnknown ? .none : .object(own)
         case .failed(let refusal): copy = .unknown(.refused(refusal))
         }

@@ -13,8 +13,8 @@ struct IncomingHandoff: InFlight {
     let entries: [HandoffEntry]
     /// The index of the next entry.
     var next = 0
-    /// How often that entry has waited for missing cells.
-    var fetches: UInt8 = 0
+    /// The nodes that were asked for the cells which that entry builds on.
+    var sources: [NodeNumber] = []
     var refused: [HandoffRefusal] = []
     /// The batch that holds the last of the stores.
     var batch: UInt64 = 0
@@ -27,7 +27,18 @@ struct IncomingHandoff: InFlight {
     /// Skips the next entry.
     fileprivate mutating func refuse(_ reason: PeerMessage.Refusal) {
         refused.append(HandoffRefusal(index: next, reason: reason))
-        (next, fetches) = (next + 1, 0)
+        (next, sources) = (next + 1, [])
+    }
+
+    /// Who may still have those cells. The holder of a hint has only the patch.
+    fileprivate func untriedSources(of key: ObjectKey, _ context: inout ShardContext)
+        -> [NodeNumber]
+    {
+        guard isHint else { return sources.count < ReplicaStore.fetchesMax ? [node] : [] }
+        let replicas = context.routing.replicas(of: key)
+        return replicas.nodes[..<replicas.holders].filter {
+            $0 != context.routing.node && !context.routing.isLost($0) && !sources.contains($0)
+        }
     }
 }
 
@@ -122,7 +133,14 @@ struct HandoffReceiver: MaintenanceJob {
                 return refuse(chunk, .overloaded, &context)
             }
             context.pacer.spend(entry.record.count + Pacer.recordCost)
+            if handoff.isHint, let source = handoff.sources.last,
+                !Self.mergeFetched(key, from: source, handle, &store, &context)
+            {
+                handoff.refuse(.overloaded)
+                continue
+            }
             var delta: Delta
+            var isNeededAgain = false
             switch store.receive(entry.record, from: handoff.node, for: handle) {
             case .delta(let received): delta = received
             case .corrupt:
@@ -130,29 +148,39 @@ struct HandoffReceiver: MaintenanceJob {
                 handoff.refuse(.corrupt)
                 continue
             case .incomplete:
-                handoff.fetches += 1
-                _ = chunks.update(chunk) { $0 = handoff }
-                let waiter = KeyLoad.waiter(for: chunk, context.now)
-                if handoff.fetches <= ReplicaStore.fetchesMax,
-                    store.awaitCells(of: handle, from: handoff.node, for: waiter, &context)
-                {
-                    return
+                let untried = handoff.untriedSources(of: key, &context)
+                let source = untried.first { !handoff.isHint || context.routing.canReach($0) }
+                if let source {
+                    handoff.sources.append(source)
+                    _ = chunks.update(chunk) { $0 = handoff }
+                    let waiter = KeyLoad.waiter(for: chunk, context.now)
+                    if store.awaitCells(of: handle, from: source, for: waiter, &context) { return }
                 }
-                handoff.refuse(.overloaded)
-                continue
+                // Clients get what the patch alone can give. Its hint stays while the base may
+                // return.
+                guard source == nil, handoff.isHint,
+                    let object = try? ObjectPatch(decoding: entry.record).detached(
+                        onto: store.copy(of: handle))
+                else {
+                    handoff.refuse(.overloaded)
+                    continue
+                }
+                (delta, isNeededAgain) = (Delta(head: object, headRecord: nil), !untried.isEmpty)
             }
             // A purge waits for all hints, so older ones come from a directory that was restored.
             var mayBePurged = handoff.isHint
             if injected(.mergesThePast) { mayBePurged = false }
             if injected(.purgesBeforeHints) { mayBePurged = false }
             if mayBePurged { store.dropPurged(of: &delta, handle: handle, context) }
-            if let refusal = store.merge(delta, into: handle, .pushed, &context) {
+            if let refusal = store.merge(delta, into: handle, .pushed, &context)
+                ?? (isNeededAgain ? .overloaded : nil)
+            {
                 handoff.refuse(PeerMessage.Refusal(refusal))
                 continue
             }
             if handoff.isHint { context.counters.hintsTaken += 1 }
             handoff.batch = max(handoff.batch, store.batch(of: handle))
-            (handoff.next, handoff.fetches) = (handoff.next + 1, 0)
+            (handoff.next, handoff.sources) = (handoff.next + 1, [])
         }
         _ = remove(chunk)
         if handoff.isHint, handoff.refused.isEmpty,
@@ -174,6 +202,15 @@ struct HandoffReceiver: MaintenanceJob {
         let response = PeerMessage.handedOver(
             id: handoff.id, windowBytes: UInt64(window), refused: handoff.refused)
         respond(to: handoff, response, after: hold, &context)
+    }
+
+    private static func mergeFetched(
+        _ key: ObjectKey, from source: NodeNumber, _ handle: CacheHandle,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        guard var delta = store.takeFetched(key, from: source) else { return false }
+        store.dropPurged(of: &delta, handle: handle, context)
+        return store.merge(delta, into: handle, .pushed, &context) == nil
     }
 
     private mutating func remove(_ chunk: UInt64) -> IncomingHandoff {

@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -23,8 +24,8 @@ struct HintedHandoff: MaintenanceJob {
         let partition: PartitionID
         /// The last change to a hint before these were read.
         let since: UInt64
-        /// Each key, with the size of its hint.
-        var hints: [(key: ObjectKey, size: Int)] = []
+        /// Each key, with the size of its hint and the record name of a patch.
+        var hints: [(key: ObjectKey, size: Int, patchName: [UInt8]?)] = []
         /// What it takes of the receiver's window.
         var bytes = 0
     }
@@ -215,13 +216,19 @@ struct HintedHandoff: MaintenanceJob {
                 context.counters.corruptRecords += 1
                 continue
             }
-            chunk.hints.append((key, record.key.count + record.value.count))
+            chunk.hints.append(
+                (
+                    key, record.key.count + record.value.count,
+                    ObjectPatch.isPatch(hint.record) ? record.key : nil
+                ))
             chunk.bytes += record.key.count + record.value.count + Pacer.recordCost
             entries.append(HandoffEntry(key: PeerKey(key), record: hint.record))
         }
         guard !entries.isEmpty else { return }
         if injected(.dropsHintsEarly) {
-            for hint in chunk.hints { store.hints.remove(hint.key, of: chunk.target, &context) }
+            for hint in chunk.hints {
+                store.hints.remove(hint.key, patchName: hint.patchName, of: chunk.target, &context)
+            }
         }
         let deadlineNs = context.now.monotonicNs + Self.timeoutNs
         let id = chunks.issue(chunk, to: [node], deadlineNs: deadlineNs)
@@ -270,9 +277,11 @@ struct HintedHandoff: MaintenanceJob {
         for (place, hint) in chunk.hints.enumerated() where !isKept[place] {
             var isUnchanged = store.hints.isUnchangedSinceRead(
                 hint.key, of: chunk.target, since: chunk.since)
+            // A patch never changes, but it may have been dropped.
+            if hint.patchName != nil { isUnchanged = chunk.since >= store.hints.changes.forgotten }
             if injected(.dropsChangedHints) { isUnchanged = true }
             guard isUnchanged else { continue }
-            store.hints.remove(hint.key, of: chunk.target, &context)
+            store.hints.remove(hint.key, patchName: hint.patchName, of: chunk.target, &context)
             account.records -= 1
             account.bytes -= hint.size
             removed += 1

@@ -1,6 +1,7 @@
 internal import MartletAntiEntropy
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -80,9 +81,12 @@ struct StreamSource: Sendable {
             let (chunk, fileBytes) = (chunks[index], context.settings.streamBytes)
             let fileTally = context.pacer.allowsFile(of: fileBytes) ? chunk.fileTally : nil
             let bytesMax = fileTally == nil ? min(context.pacer.chunkBytes, fileBytes) : fileBytes
-            let packing = Packing(
+            var packing = Packing(
                 token: lastToken, start: chunk.range.from, end: chunk.range.to,
                 bytesMax: max(1, bytesMax), share: chunk.share, fileTally: fileTally)
+            packing.pages = context.settings.pageStorage.map {
+                PageCache($0, sizeMax: 0, limits: context.settings.pageLimits)
+            }
             context.effects.append(.bulk(.pack(packing), after: context.batches.holdForStores))
         }
     }

@@ -25,6 +25,8 @@ struct PurgeDeletion: Sendable {
     private var found: [PeerTombstone] = []
     private var foundBytes = 0
     private var batchesInFlight = 0
+    /// Whether it has yet to tell the replicas of the proof, which an empty deletion does.
+    var announces = false
 
     init(_ replicas: ReplicaSet, watermarkMs: UInt64, readsAll: Bool) {
         self.replicas = replicas
@@ -49,6 +51,10 @@ struct PurgeDeletion: Sendable {
             if range == nil { cursor = nil }
         }
         var actions: [PurgeAction] = []
+        if exchange(&announces, with: false) {
+            batchesInFlight += 1
+            actions.append(.poll(.delete([], watermarkMs: watermarkMs), holders))
+        }
         while batchesInFlight < Self.batchesMax, isBatchFull || cursor == nil && !found.isEmpty {
             let tombstones = Array(found.prefix(Self.batchCountMax))
             found.removeFirst(tombstones.count)

@@ -50,7 +50,8 @@ struct PurgeParticipant: Sendable {
     private var localResponses: [(id: UInt64, response: PurgeResponse?, hold: Hold)] = []
 
     mutating func begin(
-        _ request: PurgeRequest, for leader: Leader, _ store: inout ReplicaStore,
+        _ request: PurgeRequest, of partition: PartitionID, for leader: Leader,
+        _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
         guard tasks.count < Self.tasksMax else {
@@ -58,6 +59,9 @@ struct PurgeParticipant: Sendable {
             case .peer(let requester): return requester.refuse(.overloaded, &context)
             case .local(let id): return localResponses.append((id, nil, .none))
             }
+        }
+        if case .delete(let all, let ms) = request, all.isEmpty {
+            store.retirement.noteRound(of: partition, watermarkMs: ms, context.routing)
         }
         lastTask = lastTask % .max + 1
         let task = BackgroundRequestKind.purge.id(lastTask)

@@ -44,6 +44,8 @@ struct PurgeRound: Sendable {
     let startNs: UInt64
     /// Whether contexts may name former members, so that every record is read.
     let readsAll: Bool
+    /// Whether replicas are told of its proof, for their `ActorRetirement`.
+    let announces: Bool
     private(set) var stage = Stage.waiting
     private var retryNs: UInt64 = 0
     private(set) var isProbed = false
@@ -57,9 +59,10 @@ struct PurgeRound: Sendable {
     private var comparisons: [PurgeComparison] = []
     private var deletion: PurgeDeletion?
 
-    init(_ replicas: ReplicaSet, readsAll: Bool, _ context: ShardContext) {
+    init(_ replicas: ReplicaSet, readsAll: Bool, announces: Bool = false, _ context: ShardContext) {
         self.replicas = replicas
         self.readsAll = readsAll
+        self.announces = announces
         startNs = context.now.monotonicNs
         latest = (0, context.routing.node)
     }
@@ -227,6 +230,7 @@ struct PurgeRound: Sendable {
             room.deletions -= 1
             stage = .deleting
             deletion = PurgeDeletion(replicas, watermarkMs: watermarkMs, readsAll: readsAll)
+            deletion?.announces = announces
         }
         return actions
     }

@@ -43,7 +43,7 @@ extension TombstoneGC {
                     .message(id: id, position: replicas.firstPosition)
                 send(message, .poll(request), to: nodes)
                 guard nodes.contains(own) else { continue }
-                participant.begin(request, for: .local(id: id), &store, &context)
+                participant.begin(request, of: partition, for: .local(id: id), &store, &context)
                 postLocalResponses(&context)
             case .compareTrees:
                 outbox.post(.antiEntropy(.compare(partition, sinceNs: nowNs)), &context)
@@ -141,7 +141,8 @@ extension TombstoneGC {
             // A watermark from the future would stop this node's own writes.
             return requester.refuse(.clock, &context)
         case .confirm, .delete:
-            return participant.begin(request, for: .peer(requester), &store, &context)
+            return participant.begin(
+                request, of: partition, for: .peer(requester), &store, &context)
         }
         requester.respond(response, &context)
     }

@@ -184,7 +184,8 @@ struct TombstoneGC: MaintenanceJob {
         waitingSinceNs[partition] = total.tombstones > 0 ? waitingSinceNs[partition] ?? nowNs : nil
         if total.count == 0 { departedSinceNs[partition] = nil }
         let readsAll = departedSinceNs[partition] != nil
-        guard total.tombstones > 0 || readsAll else {
+        let isAged = store.retirement.aged.contains(partition)
+        guard total.tombstones > 0 || readsAll || isAged else {
             blockers[partition] = nil
             return nil
         }
@@ -193,7 +194,7 @@ struct TombstoneGC: MaintenanceJob {
             partition, keys: Int(readsAll ? total.count : total.tombstones), includesLive: readsAll,
             cacheBytes: context.settings.cacheBytesMax)
         let replicas = context.routing.replicas(of: partition)
-        return PurgeRound(replicas, readsAll: readsAll, context)
+        return PurgeRound(replicas, readsAll: readsAll, announces: isAged, context)
     }
 
     // MARK: Running rounds
@@ -222,6 +223,9 @@ struct TombstoneGC: MaintenanceJob {
             let round = running.remove(at: index)
             store.changes.end(partition)
             blockers[partition] = nil
+            if round.announces, store.retirement.isProven(partition, context.routing) {
+                store.retirement.aged.remove(partition)
+            }
             let isClean = store.trees.whole[partition]?.total.tombstones == 0
             waitingSinceNs[partition] = isClean ? nil : round.startNs
             if round.readsAll, departedSinceNs[partition] ?? .max < round.startNs {

@@ -105,7 +105,7 @@ struct PurgeCatchUp: MaintenanceJob {
             _ = fetches.issue(fetch, to: [context.routing.node], deadlineNs: fetch.deadlineNs)
             return
         }
-        guard let object = fetch.response.object else {
+        guard let object = fetch.response.head else {
             context.counters.corruptRecords += 1
             return end(fetch, isDecided: false, &context)
         }
@@ -120,7 +120,9 @@ struct PurgeCatchUp: MaintenanceJob {
                 context.routing.unverified.setUndecided(true, partition)
                 return end(fetch, isDecided: false, &context)
             }
-            store.dropPurged(of: &theirs, handle: handle, context)
+            if object.cellGeneration == nil {
+                store.dropPurged(of: &theirs, handle: handle, context)
+            }
         }
         let isDecided = store.catchUpWithPurge(
             handle: handle, watermarkMs: fetch.source.watermarkMs, theirs, &context)

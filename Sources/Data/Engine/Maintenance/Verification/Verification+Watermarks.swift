@@ -236,7 +236,7 @@ extension PeerMessage {
         // A forwarded command is refused later, once it is known whether it is a duplicate.
         case .forward, .unlock, .intent, .tree, .hint, .hintsWanted, .epochWanted, .control,
             .execute,
-            .executed, .wait, .log,
+            .executed, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:
             nil

@@ -16,7 +16,7 @@ struct HintChanges: Sendable {
     /// Looked up and never iterated.
     private var numbers: [Name: UInt64] = [:]
     /// Hints read before this number count as changed.
-    private var forgotten: UInt64 = 0
+    private(set) var forgotten: UInt64 = 0
     /// Changes are tracked only during a delivery.
     private var isWatched = false
 

@@ -186,7 +186,8 @@ struct HintStore: Sendable {
         _ record: [UInt8], _ key: ObjectKey, for target: NodeNumber, _ receipt: HintTask.Receipt?,
         _ partition: PartitionID, _ context: inout ShardContext
     ) -> StoreRefusal? {
-        guard let object = try? Object(decoding: record) else {
+        guard let object = try? Object(headOfSent: record), !Object.isOutline(record: record.span)
+        else {
             context.counters.corruptRecords += 1
             return .corrupt
         }
@@ -199,7 +200,13 @@ struct HintStore: Sendable {
         {
             return .diskFull
         }
-        if let merged = merge(object, record, into: key, target, nowMs: context.expiredMs) {
+        if ObjectPatch.isPatch(record) {
+            context.counters.hintsStored += 1
+            let name = HintRecord.key(
+                target, key, events: object.context.eventCount, fingerprint: object.fingerprint)
+            write(record, key, patchName: name, target, partition, &context)
+            enforceBounds(&context)
+        } else if let merged = merge(object, record, into: key, target, nowMs: context.expiredMs) {
             context.counters.hintsStored += 1
             write(merged, key, target, partition, &context)
             enforceBounds(&context)
@@ -229,17 +236,21 @@ struct HintStore: Sendable {
     }
 
     /// Adds the record of a cached hint, and its account, to the open batch.
+    ///
+    /// - Parameter patchName: a patch is a record of its own, and is neither merged nor cached.
     private mutating func write(
-        _ record: [UInt8], _ key: ObjectKey, _ target: NodeNumber, _ partition: PartitionID,
+        _ record: [UInt8], _ key: ObjectKey, patchName: [UInt8]? = nil, _ target: NodeNumber,
+        _ partition: PartitionID,
         _ context: inout ShardContext
     ) {
-        let name = HintRecord.key(target, key)
+        let name = patchName ?? HintRecord.key(target, key)
         let value = HintRecord.value(sinceMs: context.now.wallMs, record: record)
         let (size, batch) = (name.count + value.count, context.batches.open)
         var sizeBefore = 0
         _ = cache.update(key) { entry in
             entry.batch = batch
-            for index in entry.copies.indices where entry.copies[index].target == target {
+            for index in entry.copies.indices
+            where patchName == nil && entry.copies[index].target == target {
                 sizeBefore = entry.copies[index].size
                 entry.copies[index].size = size
             }
@@ -320,7 +331,11 @@ struct HintStore: Sendable {
         !changes.hasChanged(key, of: target, since: since) && !loads.isLoading(key)
     }
 
-    mutating func remove(_ key: ObjectKey, of target: NodeNumber, _ context: inout ShardContext) {
+    mutating func remove(
+        _ key: ObjectKey, patchName: [UInt8]? = nil, of target: NodeNumber,
+        _ context: inout ShardContext
+    ) {
+        if let patchName { return context.write(.delete(.hints, key: patchName)) }
         let number = context.batches.open
         _ = cache.update(key) { entry in
             entry.copies.removeAll { $0.target == target }
@@ -404,8 +419,8 @@ struct HintStore: Sendable {
         markDirty(target, partition, &context)
     }
 
-    /// `target` has missed a write to a large collection. Anti-entropy sends it the changed cells,
-    /// where a hint would have to hold all of them.
+    /// `target` has missed a write to a large collection. A replica needs no hint for
+    /// that, since anti-entropy sends the changed cells.
     mutating func noteMissedWrite(
         of key: ObjectKey, by target: NodeNumber, _ context: inout ShardContext
     ) {

@@ -13,7 +13,7 @@ enum ObjectChange {
     case other
 }
 
-/// Storing collections with a record for each cell, and describing them to other replicas.
+/// Storing large collections, and describing them to other replicas.
 /// docs/internals/collections.md has the design.
 extension ReplicaStore {
     /// Fewer cell records are deleted one by one, since each range deletion slows reads.
@@ -24,68 +24,137 @@ extension ReplicaStore {
     /// Adds the changed cells to the open batch.
     ///
     /// - Returns: the head record, nil if the object is stored inline; and the patch for replicas
-    ///   that held the previous version, nil if they need the whole object.
+    ///   that held the previous version, nil if they need the whole object. Nil if a page is
+    ///   corrupt: the entry then has its stored object again.
     @inline(never)
     mutating func storeCells(
         handle: CacheHandle, _ change: ObjectChange, _ context: inout ShardContext
-    ) -> (head: [UInt8]?, patch: [UInt8]?) {
+    ) -> (head: [UInt8]?, patch: [UInt8]?)? {
         let (key, object) = cache.look(handle) { ($0.key, $0.object) }
         var spill = cache.look(handle) { $0.spill.take() }
-        defer { cache.look(handle) { $0.spill = spill } }
+        defer {
+            if let spill { cache.look(handle) { ($0.spill, $0.object) = (spill, spill.stored) } }
+        }
+        guard spill?.isCorrupt != true else { return nil }
+        if context.usesPages,
+            object.context.replacedActorCount >= context.settings.replacedActorsMax
+        {
+            retirement.aged.insert(context.routing.partition(of: key))
+        }
         // Half the limit keeps a queue that hovers around it from moving back and forth.
         let (count, divisor) = (object.cellCount, spill == nil ? 1 : 2)
-        let isLarge =
+        guard
             count > context.settings.inlineCellsMax / divisor
-            || count > 1 && object.memorySize > Self.inlineBytesMax / divisor
-        let changes =
-            isLarge
-            ? spill.flatMap { CellChanges(from: $0.stored, to: object, countMax: count) } : nil
-        guard let changes, let base = spill?.stored.context else {
-            if let old = spill { deleteCells(of: old, &context) }
-            spill = isLarge ? Self.spill(object, of: key, after: spill, &context) : nil
-            return (spill.map { object.outline(generation: $0.generation) }, nil)
+                || count > 1 && object.memorySize > Self.inlineBytesMax / divisor
+        else {
+            if object.isPaged {
+                guard let inline = try? Object(decoding: object.encoded()) else { return nil }
+                cache[handle].object = inline
+            }
+            if let old = spill.take() { deleteCells(of: old, &context) }
+            return (nil, nil)
         }
-        Self.write(changes, prefix: spill?.prefix ?? [], &context)
-        let head = object.outline(generation: spill?.generation ?? 0)
-        switch change {
-        case .event:
-            spill?.advance(to: object, touching: changes.names)
-            return (head, ObjectPatch.encode(outline: head, base: base, changes))
-        case .patch(var names):
-            names += changes.names.filter { names.count > 8 || !names.contains($0) }
-            spill?.advance(to: object, touching: names)
-        case .other: spill?.advance(to: object, touching: nil)
+        let copy = copies.complete(holding: object)
+        var convertsAtOnce = false
+        if copy == nil, spill?.isPaged == false, context.usesPages {
+            convertsAtOnce = object.cellsSize <= context.settings.pageLimits.stepSize
+            if !convertsAtOnce { beginConversion(of: key, object, &context) }
         }
-        return (head, nil)
+        guard copy == nil, !convertsAtOnce, let old = spill?.stored,
+            let changes = CellChanges(worthKeepingFrom: old, to: object)
+        else {
+            guard let new = newGeneration(of: object, from: copy, key, &context) else { return nil }
+            if let old = exchange(&spill, with: new) { deleteCells(of: old, &context) }
+            return (new.outline, nil)
+        }
+        var writes = PageWrites(batch: context.batches.open)
+        guard spill?.paged?.store(object, changes, into: &writes) != false else { return nil }
+        if injected(.keepsRemovedCells), count < old.cellCount { writes = PageWrites(batch: 0) }
+        context.write(writes)
+        if spill?.isPaged == false { Self.write(changes, prefix: spill?.prefix ?? [], &context) }
+        let names: [CellName]? =
+            switch change {
+            case .event: changes.names
+            case .patch(let names):
+                names + changes.names.filter { names.count > 8 || !names.contains($0) }
+            case .other: changes.count == 0 && old.context == object.context ? [] : nil
+            }
+        let stored = spill?.paged?.object ?? object
+        spill?.advance(to: stored, touching: names)
+        guard case .event = change, let head = spill?.outline else { return (spill?.outline, nil) }
+        return (head, ObjectPatch.encode(outline: head, base: old.context, changes))
     }
 
-    /// Writes every cell, under a generation that no leftover record has.
-    private static func spill(
-        _ object: Object, of key: ObjectKey, after old: Spill?, _ context: inout ShardContext
-    ) -> Spill {
-        let generation =
-            old.map { $0.generation &+ 1 } ?? object.fingerprint ^ context.now.monotonicNs
-        let prefix = RecordKey.cells(ofHead: RecordKey.head(of: key), generation: generation)
+    /// Stores the object under a generation that no leftover record has; nil if it is corrupt.
+    ///
+    /// - Parameter copy: holds most of its cells already.
+    private mutating func newGeneration(
+        of object: Object, from copy: PagedCollection?, _ key: ObjectKey,
+        _ context: inout ShardContext
+    ) -> Spill? {
+        var writes = PageWrites(batch: context.batches.open)
+        defer { context.write(writes) }
+        if var copy {
+            guard let changes = CellChanges(from: copy.object, to: object),
+                copy.store(object, changes, into: &writes)
+            else { return nil }
+            copies.incoming.removeAll { $0.generation == copy.generation }
+            return Spill(copy)
+        }
+        let (generation, prefix) = nextGeneration(of: key, context)
+        if context.usesPages || object.isPaged, let pages {
+            var paged = PagedCollection(generation: generation, prefix: prefix, pages)
+            return paged.fill(with: object, into: &writes) ? Spill(paged) : nil
+        }
         if let all = CellChanges(from: Object(), to: object) {
-            write(all, prefix: prefix, &context)
+            Self.write(all, prefix: prefix, &context)
         }
         return Spill(object, generation: generation, prefix: prefix)
     }
 
+    mutating func nextGeneration(of key: ObjectKey, _ context: borrowing ShardContext) -> (
+        generation: UInt64, prefix: [UInt8]
+    ) {
+        generationCount += 1
+        let run = Actor(node: context.settings.node, epochMs: context.settings.trustHorizonMs)
+        let generation = Dot(actor: run, counter: generationCount).fingerprint(
+            salt: context.now.monotonicNs)
+        return (
+            generation, RecordKey.cells(ofHead: RecordKey.head(of: key), generation: generation)
+        )
+    }
+
     func deleteCells(of spill: Spill, _ context: inout ShardContext) {
         let countMax = min(Self.rangeDeletionCellsMin, 8 * context.settings.inlineCellsMax)
-        if let all = CellChanges(from: spill.stored, to: Object(), countMax: countMax) {
+        if let paged = spill.paged {
+            var writes = PageWrites(batch: context.batches.open)
+            if paged.object.cellCount <= 2 * countMax, paged.delete(into: &writes) {
+                return context.write(writes)
+            }
+        } else if let all = CellChanges(from: spill.stored, to: Object(), countMax: countMax) {
             return Self.write(all, prefix: spill.prefix, &context)
         }
-        context.write(
-            .deleteRange(.objects, from: spill.prefix, to: RecordKey.end(ofCells: spill.prefix)))
+        context.deleteCells(under: spill.prefix)
     }
 
     /// Deletes the key's cell records of all generations. The next store writes them again.
     mutating func discardCells(handle: CacheHandle, _ context: inout ShardContext) {
         let (key, count) = cache.look(handle) { ($0.key, $0.object.cellCount) }
-        guard cache.look(handle, { $0.spill.take() }) != nil || count > 1 else { return }
-        let range = RecordKey.allCells(ofHead: RecordKey.head(of: key))
+        guard cache.look(handle, { $0.spill.take() }) != nil || count > 1 || suspects.contains(key)
+        else { return }
+        deleteCells(of: key, except: nil, &context)
+    }
+
+    /// Spares the copies that are arriving.
+    func deleteCells(of key: ObjectKey, except kept: [UInt8]?, _ context: inout ShardContext) {
+        var range = RecordKey.allCells(ofHead: RecordKey.head(of: key))
+        let spared =
+            copies.incoming.filter { $0.key == key }.map(\.copy.pages.prefix)
+            + (kept.map { [$0] } ?? [])
+        for prefix in spared.sorted(by: { $0.lexicographicallyPrecedes($1) }) {
+            context.write(.deleteRange(.objects, from: range.from, to: prefix))
+            range.from = RecordKey.end(ofCells: prefix)
+        }
         context.write(.deleteRange(.objects, from: range.from, to: range.to))
     }
 
@@ -94,7 +163,6 @@ extension ReplicaStore {
     ) {
         context.work.noteStored(bytes: changes.size + 128 * changes.count)
         changes.forEachRecord(prefix: prefix) { key, value in
-            if injected(.keepsRemovedCells), value == nil { return }
             context.write(
                 value.map { .put(.objects, key: key, value: $0) } ?? .delete(.objects, key: key))
         }
@@ -109,7 +177,7 @@ extension ReplicaStore {
     mutating func record(
         of object: Object, in handle: CacheHandle, for fingerprint: UInt64, _ context: ShardContext
     ) -> [UInt8] {
-        guard let spill = cache.look(handle, { $0.spill }) else { return object.encoded() }
+        guard let spill = cache.look(handle, { $0.spill }) else { return object.encodedForPeer() }
         if spill.stored.fingerprint == object.fingerprint,
             let patch = spill.patch(since: fingerprint)
         {
@@ -119,7 +187,7 @@ extension ReplicaStore {
     }
 
     /// The response to a replica that could not complete a patch or an outline. An outline asks it
-    /// for a sketch.
+    /// for a sketch, and after that for a `CollectionCopy`.
     mutating func record(in handle: CacheHandle, for query: CellQuery, _ context: ShardContext)
         -> [UInt8]
     {
@@ -130,11 +198,33 @@ extension ReplicaStore {
             return patch
         }
         if Self.isCheapToSend(object, context) { return object.encoded() }
-        return query.hasSketch ? query.patch(to: object) ?? object.encoded() : object.outline()
+        guard query.hasSketch else { return object.outline() }
+        let sizeMax = object.isPaged ? 4 * context.settings.pageLimits.wholeSizeMax : .max
+        let record =
+            query.patch(to: object, sizeMax: sizeMax) ?? Self.wholeOrOutline(object, context)
+        return spill.isCorrupt ? Object.invalidRecord : record
+    }
+
+    /// The whole object, unless it is so large that the receiver should copy it in steps.
+    static func wholeOrOutline(_ object: Object, _ context: ShardContext) -> [UInt8] {
+        context.usesPages && object.cellCount > 1
+            && object.cellsSize > context.settings.pageLimits.wholeSizeMax
+            ? object.outline() : object.encoded()
+    }
+
+    /// The object, if a fallback node may be sent all of it instead of a patch. Only then can it
+    /// answer reads.
+    @inline(never)
+    mutating func snapshotForHint(_ handle: CacheHandle, _ context: borrowing ShardContext)
+        -> ObjectSnapshot?
+    {
+        let object = copy(of: handle)
+        return context.usesPages && !Self.isCheapToSend(object, context)
+            ? nil : ObjectSnapshot(object)
     }
 
     /// Whether the whole object costs less than another round trip.
-    static func isCheapToSend(_ object: Object, _ context: ShardContext) -> Bool {
+    static func isCheapToSend(_ object: Object, _ context: borrowing ShardContext) -> Bool {
         object.cellCount <= 1
             || object.cellCount <= 4 * context.settings.inlineCellsMax
                 && object.memorySize <= 4 * inlineBytesMax

@@ -16,7 +16,7 @@ struct CellWaiters: Sendable {
     fileprivate static let sourcesMax = 256
     fileprivate static let waitersMax = 16_384
     /// For a waiter that has to wait for the pacer too.
-    fileprivate static let keptNs: UInt64 = 2_000_000_000
+    static let keptNs: UInt64 = 2_000_000_000
 
     /// Oldest first. Each pins its entry, which would otherwise be evicted if it is very large.
     fileprivate var waiting:
@@ -84,16 +84,19 @@ extension ReplicaStore {
         of handle: CacheHandle, from node: NodeNumber, for waiter: LoadWaiter,
         _ context: inout ShardContext
     ) -> Bool {
-        guard !isFallbackCopy(handle) else { return false }
+        guard !isFallbackCopy(handle), !isCorrupt(handle) else { return false }
         let source = CellSource(key: withEntry(handle) { $0.key }, node: node)
+        let isFarBehind = copies.isFarBehind(source.key, context.now)
         guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
-            guard cellWaiters.waiting.count < CellWaiters.sourcesMax else { return false }
+            guard cellWaiters.waiting.count < CellWaiters.sourcesMax, !isFarBehind else {
+                return false
+            }
             pin(handle)
             cellWaiters.waiting.append((source, handle, [waiter], waiter.bytes))
             cellWaiters.wanted.post(source, &context)
             return true
         }
-        guard cellWaiters.waiting[index].waiters.count < CellWaiters.waitersMax,
+        guard cellWaiters.waiting[index].waiters.count < (isFarBehind ? 2 : CellWaiters.waitersMax),
             cellWaiters.waiting.reduce(0, { $0 + $1.bytes }) < context.settings.parkedBytesMax
         else { return false }
         cellWaiters.waiting[index].waiters.append(waiter)

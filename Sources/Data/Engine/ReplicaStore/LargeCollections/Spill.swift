@@ -2,7 +2,7 @@ internal import MartletCausality
 internal import MartletEssentials
 internal import MartletObjects
 
-/// What the cache keeps beside a collection that has a record for each cell.
+/// What the cache keeps beside a collection whose cells are not in its head record.
 struct Spill: Sendable {
     /// One store of the object: which cells the events outside `base` have touched.
     private struct Step: Sendable {
@@ -17,12 +17,15 @@ struct Spill: Sendable {
         var stored: Object
         let generation: UInt64
         let prefix: [UInt8]
+        var paged: PagedCollection?
         var journal: ArraySlice<Step> = []
         var journalSize = 0
     }
 
     /// Enough for the writes that arrive while a new replica receives a million cells.
     private static let journalSizeMax = 8 << 20
+    /// A receiver rewrites pages for each cell of a patch at once. Beyond this it copies in steps.
+    private static let pagedJournalSizeMax = 1 << 20
     private static let journalSizeMin = 2 << 10
 
     /// Exactly one element: a copy-on-write box of the size of a pointer.
@@ -31,6 +34,24 @@ struct Spill: Sendable {
     init(_ stored: Object, generation: UInt64, prefix: [UInt8]) {
         state = [State(stored: stored, generation: generation, prefix: prefix)]
     }
+
+    init(_ paged: PagedCollection) {
+        state = [
+            State(
+                stored: paged.object, generation: paged.generation, prefix: paged.prefix,
+                paged: paged)
+        ]
+    }
+
+    /// Nil if it has a record for each cell, as below feature level 4.
+    var paged: PagedCollection? {
+        get { state[0].paged }
+        _modify { yield &state[0].paged }
+    }
+
+    var isCorrupt: Bool { state[0].paged?.isCorrupt ?? false }
+    var isPaged: Bool { state[0].paged != nil }
+    var outline: [UInt8] { state[0].paged?.outline ?? stored.outline(generation: generation) }
 
     /// The object that the records hold.
     var stored: Object { state[0].stored }
@@ -50,10 +71,19 @@ struct Spill: Sendable {
         state[0].journal.append(
             Step(base: before.context, fingerprint: before.fingerprint, names: names, size: size))
         state[0].journalSize += size
-        let sizeMax = min(max(object.memorySize / 4, Self.journalSizeMin), Self.journalSizeMax)
+        let sizeMax = min(
+            max(object.memorySize / 4, Self.journalSizeMin),
+            isPaged ? Self.pagedJournalSizeMax : Self.journalSizeMax)
         while state[0].journalSize > sizeMax, let oldest = state[0].journal.popFirst() {
             state[0].journalSize -= oldest.size
         }
+    }
+
+    /// Folds the deltas of a paged collection; false after corruption.
+    mutating func fold(into writes: inout PageWrites) -> Bool {
+        guard state[0].paged?.fold(into: &writes) == true, let paged else { return false }
+        state[0].stored = paged.object
+        return true
     }
 
     /// The patch for a replica that holds an earlier version; nil if the journal lacks it.
@@ -68,8 +98,8 @@ struct Spill: Sendable {
 
     private func patch(fromStep index: Int) -> [UInt8] {
         let steps = state[0].journal[index...]
-        return ObjectPatch.encode(
-            outline: stored.outline(), base: steps[index].base,
-            CellChanges(steps.flatMap(\.names), of: stored))
+        let changes = CellChanges(steps.flatMap(\.names), of: stored)
+        guard !isCorrupt else { return Object.invalidRecord }
+        return ObjectPatch.encode(outline: stored.outline(), base: steps[index].base, changes)
     }
 }

@@ -1,7 +1,8 @@
 public import MartletObjects
-public import MartletRecords
+internal import MartletRecords
 
-/// Reads the cell records of a large collection. Pass each record of `start..<end` to `add`.
+/// Reads the cell records of a large collection from before feature level 4.
+/// Pass each record of `start..<end` to `add`.
 public struct Assembling: Sendable {
     /// The number of the load that waits for it.
     let token: UInt64
@@ -9,18 +10,16 @@ public struct Assembling: Sendable {
     public let end: [UInt8]
     private var assembly: CellAssembly
 
-    /// Nil unless the record is a readable outline.
+    /// Nil unless the record is a readable outline of cell records.
     public init?(head name: [UInt8], _ record: [UInt8], token: UInt64 = 0) {
         guard Object.isOutline(record: record.span), let outline = try? Object(head: record),
-            let generation = outline.cellGeneration
+            let generation = outline.cellGeneration, outline.deltaCount == nil
         else { return nil }
         self.token = token
         start = RecordKey.cells(ofHead: name, generation: generation)
         end = RecordKey.end(ofCells: start)
         assembly = CellAssembly(outline: outline, prefixSize: start.count)
     }
-
-    public var readToken: ReadToken { ReadToken(.objects, token) }
 
     /// Returns false if the record is corrupt.
     public mutating func add(key: Span<UInt8>, value: Span<UInt8>) -> Bool {
@@ -39,6 +38,7 @@ public struct Assembling: Sendable {
 /// The result of `Assembling`.
 public enum AssemblyOutcome: Sendable {
     case whole(Object)
+    case paged(PagedCollection)
     case unreadable
     case overloaded
 }

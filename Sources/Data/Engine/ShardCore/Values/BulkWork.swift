@@ -1,5 +1,6 @@
 internal import MartletHashing
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 public import MartletRecords
 
@@ -9,6 +10,8 @@ public enum BulkWork: Sendable {
     case load(Loading)
     case loadFile(FileLoading)
     case assemble(Assembling)
+    /// Something that reads pages, and so may wait for the disk.
+    case readPages(@Sendable () -> BulkResult, otherwise: BulkResult)
 }
 
 /// What a worker reports of its `BulkWork`.
@@ -20,6 +23,20 @@ public enum BulkResult: Sendable {
     /// - Parameter tally: nil unless all records were stored.
     case loaded(token: UInt64, StreamTally?)
     case assembled(token: UInt64, AssemblyOutcome)
+    /// The pages that a command will need are in the cache.
+    case prefetched(command: UInt64)
+    indirect case copyStep(CopyStep)
+}
+
+/// One step of sending a collection to another replica.
+public struct CopyStep: Sendable {
+    let copy: UInt64
+    var source: CopySource
+    let link: LinkID
+    let id: UInt64
+    let hold: Hold
+    /// Nil if it has failed.
+    var response: [UInt8]?
 }
 
 extension BulkWork {
@@ -30,6 +47,7 @@ extension BulkWork {
         case .load(let loading): .loaded(token: loading.token, nil)
         case .loadFile(let loading): .loaded(token: loading.token, nil)
         case .assemble(let assembling): .assembled(token: assembling.token, .overloaded)
+        case .readPages(_, let failure): failure
         }
     }
 }
@@ -51,6 +69,8 @@ public struct Packing: Sendable {
     let share: KeyShare?
     private let fileTally: StreamTally?
     private var records = PackedRecords()
+    /// With it, small paged collections are sent whole. Anti-entropy brings the others.
+    var pages: PageCache?
 
     /// - Parameter fileTally: an empty tally to produce an SST file; nil for plain records.
     init(
@@ -65,17 +85,35 @@ public struct Packing: Sendable {
         self.share = share
     }
 
-    public mutating func add(key: Span<UInt8>, value: Span<UInt8>) {
+    /// Returns whether there is room for more.
+    public mutating func add(key: Span<UInt8>, value: Span<UInt8>) -> Bool {
         if let share {
             var name: [UInt8] = []
             name.append(copying: key)
             switch RecordKind(of: name) {
-            case .head(let key): if !share.contains(key.bytes) { return }
-            case .unknown: return
+            case .head(let key): if !share.contains(key.bytes) { return true }
+            case .unknown: return true
             }
         }
         if records.count == 0 { records = PackedRecords(capacity: limits.bytesMax * 9 / 8) }
-        records.append(key: key, value: value)
+        if Object.isOutline(record: value), let whole = whole(key: key, outline: value) {
+            records.append(key: key, value: whole.span)
+        } else {
+            records.append(key: key, value: value)
+        }
+        return records.payloadSize < limits.bytesMax
+    }
+
+    private func whole(key: Span<UInt8>, outline: Span<UInt8>) -> [UInt8]? {
+        var (name, record): ([UInt8], [UInt8]) = ([], [])
+        name.append(copying: key)
+        record.append(copying: outline)
+        guard let pages, let head = PagedHead(name, record),
+            head.outline.payloadSize <= pages.limits.wholeSizeMax
+        else { return nil }
+        // It seems corrupt if it has changed since the scan began.
+        let paged = head.open(pages)
+        return paged.isCorrupt ? nil : paged.object.encoded()
     }
 
     /// - Parameter buildTable: makes an SST file of one or more records.

@@ -1,0 +1,46 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletRESP
+internal import MartletRecords
+
+/// Commands on keys that have a size bound.
+extension Evaluator {
+    /// Replies 1 if it deletes the key. The bound may have gone while the request waited.
+    @inline(never)
+    static func evict(
+        _ key: ObjectKey, _ object: Object, version: UInt64, _ context: inout ShardContext
+    ) -> Evaluation {
+        guard let bound = context.bounds.index(of: key), context.bounds.all[bound].bound.evicts,
+            object.isLive(nowMs: context.now.wallMs), object.lastingFingerprint == version
+        else { return .reply(.integer(0)) }
+        return .write(.integer(1), .plain(.delete))
+    }
+
+    /// Notes the use of the key, and refuses a write that adds data to a full bound.
+    @inline(never)
+    static func applyBound(
+        to evaluation: Evaluation, of request: Request, _ context: inout ShardContext
+    ) -> Evaluation {
+        if case .reply(_, isFound: false) = evaluation { return evaluation }
+        guard let bound = context.bounds.index(of: request.key) else { return evaluation }
+        if context.bounds.all[bound].isFull, case .write(_, let mutation) = evaluation,
+            WriteNeeds(mutation, of: request.operation).space == .growth
+        {
+            return .reply(TransactionStep.boundExceeded)
+        }
+        if context.bounds.all[bound].bound.evicts, request.operation.countsAsAccess {
+            context.bounds.all[bound].uses.note(request.key.position)
+        }
+        return evaluation
+    }
+
+    @inline(__always)
+    static func bounded(
+        _ evaluation: consuming Evaluation, _ request: Request, _ context: inout ShardContext
+    ) -> Evaluation {
+        if context.bounds.isEmpty { return evaluation }
+        return applyBound(to: evaluation, of: request, &context)
+    }
+}

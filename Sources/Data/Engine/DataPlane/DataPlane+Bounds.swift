@@ -1,0 +1,77 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+
+/// Size bounds: connecting `Eviction` with the store and with the keys' queues.
+extension DataPlane {
+    /// Deletions in flight. They are replaced every tick, so a shard evicts up to 50,000 keys a
+    /// second.
+    private static let evictionsMax = 512
+
+    public var boundStatistics: [BoundStatistics] { eviction.statistics(context) }
+
+    /// Call as soon as the routing has adopted the topology, before anything is stored.
+    mutating func adoptBounds(_ topology: Topology, isReset: Bool) {
+        guard topology.usedBounds != nil || context.bounds.isUsed else { return }
+        let former = context.bounds.all
+        let indices = context.bounds.adopt(topology)
+        store.followBounds(indices.map { isReset ? nil : $0 }, former: former, &context)
+        eviction.follow(indices, isReset: isReset, &context)
+    }
+
+    mutating func tickBounds() {
+        store.countBounded(&context)
+        for (number, reply) in exchange(&coordination.evictionReplies, with: []) {
+            let isEvicted = reply.isError ? nil : reply == .integer(1)
+            if let spared = eviction.finish(number, isEvicted: isEvicted, &store, &context) {
+                maintenance.expire(spared, &store, &context)
+            }
+        }
+        eviction.tick(store.accounts, shardCounts: maintenance.peerShardCounts, &context)
+        evict()
+    }
+
+    mutating func finishScan(_ token: ReadToken, _ outcome: ScanOutcome) {
+        if token.family == .trees {
+            eviction.finishScan(token.number, outcome, context)
+            evict()
+        } else if token.family == .objects, token.number == store.accounts.counting?.token {
+            store.finishBoundedScan(outcome, &context)
+        } else {
+            maintenance.finishScan(token, outcome, &store, &context)
+        }
+    }
+
+    private mutating func evict() {
+        // Most of the shard's room is for clients.
+        let countMax = min(Self.evictionsMax, coordination.limits.count / 4 + 1)
+        while eviction.inFlightCount < countMax, !coordination.isLeaving,
+            let (number, victim) = eviction.takeVictim(&context)
+        {
+            let replicas = context.routing.replicas(of: victim.key)
+            guard replicas.isServedHere else {
+                coordination.evictionReplies.append((number, CoordinationError.topologyChanging))
+                continue
+            }
+            if injected(.evictsLocally), let handle = store.peek(victim.key), store.isIdle(handle) {
+                store.purge(handle: handle, &context)
+                context.emit(KeyChange(key: victim.key, events: [.evicted]), after: .none)
+                coordination.evictionReplies.append((number, .integer(1)))
+                continue
+            }
+            var quorums = context.routing.keyspaces.quorums(of: victim.key.bytes) ?? Quorums()
+            (quorums.r, quorums.w) = (quorums.r ?? .quorum, quorums.w ?? .quorum)
+            let consistency = Consistency(r: 1, w: 1, timeoutMs: context.settings.requestTimeoutMs)
+                .replaced(by: quorums).among(replicas.primaries)
+            let request = Request(
+                origin: .eviction(number), key: victim.key,
+                operation: .evict(version: victim.version), consistency: consistency)
+            coordination.submit(request, &store, &context)
+        }
+    }
+}

@@ -1,0 +1,43 @@
+internal import MartletCausality
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Knows in which partitions this node may retire the actors of its earlier runs.
+///
+/// A purge round proves that all replicas have every write from before it began. The second round
+/// that ends during this run has begun during it, and so after the last write of those actors.
+struct ActorRetirement: Sendable {
+    /// The partitions with collections that many actors have written. Their leaders run rounds even
+    /// without tombstones. Looked up and never iterated, like `proofs`.
+    var aged: Set<PartitionID> = []
+    /// The topology that the proofs are for.
+    private var epoch: UInt64 = 0
+    private var proofs: [PartitionID: (firstWatermarkMs: UInt64, isComplete: Bool)] = [:]
+
+    mutating func noteRound(of partition: PartitionID, watermarkMs: UInt64, _ routing: Routing) {
+        if exchange(&epoch, with: routing.epoch) != routing.epoch { proofs = [:] }
+        let first = proofs[partition]?.firstWatermarkMs ?? watermarkMs
+        proofs[partition] = (first, watermarkMs > first)
+    }
+
+    func isProven(_ partition: PartitionID, _ routing: borrowing Routing) -> Bool {
+        epoch == routing.epoch && proofs[partition]?.isComplete == true
+    }
+
+    /// Retires actors of a collection that this node is about to write, after a read of a majority.
+    @inline(never)
+    func apply(to object: inout Object, of key: ObjectKey, _ context: borrowing ShardContext) {
+        var isProven = isProven(context.routing.partition(of: key), context.routing)
+        if injected(.retiresActorsEarly) { isProven = true }
+        guard isProven else { return }
+        object.retireActors(
+            of: context.settings.node, beforeEpochMs: context.settings.trustHorizonMs)
+        for entry in object.context.entries
+        where context.routing.departed.contains(entry.actor.node) {
+            object.retireActors(of: entry.actor.node, beforeEpochMs: .max)
+        }
+    }
+}

@@ -1,0 +1,201 @@
+internal import MartletClient
+internal import MartletObjects
+internal import MartletPlatform
+
+/// A collection that was read with several commands.
+struct LargeKey {
+    let name: [UInt8]
+    /// It has no parts if the key is left out.
+    var value = SpooledValue()
+    var deadlineMs: UInt64?
+    /// Whether it was written to between the first command and the last.
+    var hasChanged = false
+}
+
+/// Reads one collection in parts, with scans and ranges.
+struct CollectionReader {
+    private static let partSize = 1 << 20
+    private static let partCountMax = 1000
+
+    let client: Martlet
+    let key: Key
+
+    /// Nil if the key is not a collection, or no longer exists.
+    func read() async throws -> LargeKey? {
+        try await client.insist {
+            var found: LargeKey?
+            var isComplete = false
+            do {
+                try await client.watch(key, attemptsMax: 1) { watching, _ in
+                    (found, isComplete) = try await Self(client: watching, key: key).readParts()
+                }
+            } catch let error as ClientError where error.code == .conflict {
+                found?.hasChanged = true
+                // Pushes and pops shift the indexes, so ranges may have missed any element.
+                if case .list = found?.value.last { found?.value = SpooledValue() }
+                return found
+            }
+            guard isComplete else {
+                throw Failure.failed("the parts of '\(key)' do not add up to its length")
+            }
+            return found
+        }
+    }
+
+    private func readParts() async throws -> (LargeKey?, isComplete: Bool) {
+        var found = LargeKey(name: key.bytes)
+        let value = found.value
+        switch try await call(["TYPE", key]).text {
+        case "hash": try await scanFields { try value.append(.hash($0)) }
+        case "set": try await scan("SSCAN") { try value.append(.set($0.map { try $0.bytes })) }
+        case "zset":
+            try await scan("ZSCAN") { items in
+                let members = try items.pairs.map {
+                    try ScoredMember(member: $0.bytes, score: $1.score)
+                }
+                try value.append(.sortedSet(members))
+            }
+        case "list": try await readList(into: value)
+        case "stream": try await readStream(into: value)
+        default: return (nil, true)
+        }
+        let expiryMs = try await call(["PEXPIRETIME", key]).number
+        guard expiryMs != -2, let last = value.last else { return (nil, true) }
+        found.deadlineMs = UInt64(exactly: expiryMs)
+        return (found, try await call([last.lengthCommand, key]).number == value.length)
+    }
+
+    private func call(_ words: [any StoredValue]) async throws -> Response {
+        try await client.insist { try await client.command(words: words, on: key, isRead: true) }
+    }
+
+    /// Sends `request` until `take` returns false, with counts that make replies of `partSize`.
+    private func paginate(
+        _ request: (_ count: Int) -> [any StoredValue], take: (Response) async throws -> Bool
+    ) async throws {
+        var count = 1
+        while true {
+            let response: Response
+            do {
+                response = try await call(request(count))
+            } catch let error as ClientError where error.code == .invalid && count > 1 {
+                // These elements may be much larger than the previous ones.
+                count = 1
+                continue
+            }
+            guard try await take(response) else { return }
+            let fitting = count * Self.partSize / max(response.size, 1)
+            count = max(1, min(fitting, 4 * count, Self.partCountMax))
+        }
+    }
+
+    /// The cursor is a position among the hashes of the names, so no element is returned twice.
+    private func scan(_ command: String, take: ([Response]) async throws -> Void) async throws {
+        var cursor = DatabaseReader.firstCursor
+        try await paginate {
+            [command, key, cursor, "COUNT", $0]
+        } take: { response in
+            if case let items = try response.item(1).list, !items.isEmpty { try await take(items) }
+            cursor = try response.item(0).bytes
+            return cursor != DatabaseReader.firstCursor
+        }
+    }
+
+    func scanFields(take: ([HashField]) async throws -> Void) async throws {
+        try await scan("HSCAN") { items in
+            let pairs = try items.pairs.map { try (name: $0.bytes, value: $1.bytes) }
+            let head: [any StoredValue] = ["HPEXPIRETIME", key, "FIELDS", pairs.count]
+            let times = try await call(head + pairs.map { $0.name }).list.map { try $0.number }
+            // -2 is for a field that was removed meanwhile.
+            let fields = zip(pairs, times).filter { $1 != -2 }.map {
+                HashField(name: $0.name, value: $0.value, deadlineMs: UInt64(exactly: $1))
+            }
+            if !fields.isEmpty { try await take(fields) }
+        }
+    }
+
+    private func readList(into value: SpooledValue) async throws {
+        let length = try await call(["LLEN", key]).number
+        try await paginate {
+            ["LRANGE", key, value.length, value.length + $0 - 1]
+        } take: { response in
+            let elements = try response.list.map { try $0.bytes }
+            if !elements.isEmpty { try value.append(.list(elements)) }
+            return !elements.isEmpty && value.length < length
+        }
+    }
+
+    // MARK: Streams
+
+    /// The groups' positions are read first, so a concurrent delivery is repeated and not lost.
+    private func readStream(into value: SpooledValue) async throws {
+        let info = try await call(["XINFO", "STREAM", key, "FULL", "COUNT", 1])
+        var metadata = try StreamMetadata(
+            lastID: info.field("last-generated-id").streamID,
+            maxDeletedID: info.field("max-deleted-entry-id").streamID)
+        var groups: [StreamValue.Group] = []
+        for group in try info.field("groups").list {
+            groups.append(try await readGroup(group, upTo: metadata.lastID))
+        }
+        try await readRange {
+            ["XRANGE", key, "\($0)", "\(metadata.lastID)", "COUNT", $1]
+        } take: { items in
+            let entries = try items.map {
+                try StreamEntry(
+                    id: $0.item(0).streamID, fields: $0.item(1).list.map { try $0.bytes })
+            }
+            try value.append(.stream(StreamValue(entries: entries)))
+        }
+        metadata.entriesAdded = max(try info.field("entries-added").number, Int64(value.length))
+        try value.append(.stream(StreamValue(metadata: metadata, groups: groups)))
+    }
+
+    private func readGroup(_ info: Response, upTo lastID: StreamID) async throws
+        -> StreamValue.Group
+    {
+        let read = try info.field("entries-read")
+        let state = try StreamGroup(
+            name: info.field("name").bytes,
+            lastDeliveredID: info.field("last-delivered-id").streamID,
+            entriesRead: read == .null ? nil : read.number)
+        var seenMs: [[UInt8]: UInt64] = [:]
+        for consumer in try info.field("consumers").list {
+            try seenMs[consumer.field("name").bytes] = consumer.field("seen-time").unsigned
+        }
+        var pending: [PendingEntry] = []
+        try await readRange {
+            ["XPENDING", key, state.name, "\($0)", "\(lastID)", $1]
+        } take: { items in
+            let nowMs = SystemClock.wallMs()
+            for item in items {
+                let entry = try PendingEntry(
+                    id: item.item(0).streamID, consumer: item.item(1).bytes,
+                    deliveredMs: nowMs - min(nowMs, item.item(2).unsigned),
+                    deliveryCount: item.item(3).unsigned)
+                pending.append(entry)
+                if seenMs[entry.consumer] == nil { seenMs[entry.consumer] = nowMs }
+            }
+        }
+        let consumers = seenMs.sorted { $0.key.lexicographicallyPrecedes($1.key) }
+        return StreamValue.Group(
+            state, consumers: consumers.map { StreamConsumer(name: $0, seenMs: $1) },
+            pending: pending)
+    }
+
+    /// Reads items that begin with their stream IDs, in ascending order.
+    private func readRange(
+        _ request: (_ start: StreamID, _ count: Int) -> [any StoredValue],
+        take: ([Response]) throws -> Void
+    ) async throws {
+        var start = StreamID.zero
+        try await paginate {
+            request(start, $0)
+        } take: { response in
+            guard let last = try response.list.last else { return false }
+            try take(response.list)
+            guard let next = try last.item(0).streamID.successor else { return false }
+            start = next
+            return true
+        }
+    }
+}

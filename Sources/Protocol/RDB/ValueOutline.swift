@@ -1,0 +1,52 @@
+public import MartletObjects
+
+/// What the RDB format states about a collection before or after its elements, summed over parts.
+///
+/// A part is a `Value` with some of the elements, in order. Entries with one stream ID are in one
+/// part, and only a stream's last part has its metadata and groups.
+public struct ValueOutline: Sendable {
+    public private(set) var partCount = 0
+    /// Of elements, or of a stream's nodes.
+    private(set) var count = 0
+    private(set) var earliestFieldExpiryMs: UInt64?
+    private(set) var entryCount = 0
+    private(set) var firstID: StreamID?
+
+    public init() {}
+
+    public init(_ whole: Value) { add(whole) }
+
+    public var hasFieldExpiry: Bool { earliestFieldExpiryMs != nil }
+
+    public mutating func add(_ part: Value) {
+        partCount += 1
+        switch part {
+        case .string: break
+        case .list(let elements), .set(let elements): count += elements.count
+        case .sortedSet(let members): count += members.count
+        case .hash(let fields):
+            count += fields.count
+            for case let expiryMs? in fields.lazy.map(\.deadlineMs) {
+                earliestFieldExpiryMs = min(expiryMs, earliestFieldExpiryMs ?? .max)
+            }
+        case .stream(let stream):
+            count += [UInt8].nodes(of: stream.entries).count
+            entryCount += stream.entries.count
+            firstID = firstID ?? stream.entries.first?.id
+        }
+    }
+}
+
+/// Receives all but the last part of a collection that is too large to be decoded into memory.
+///
+/// Duplicate elements are detected, and members sorted, only within each part.
+public struct PartSink {
+    let partSize: Int
+    let take: (Value) throws -> Void
+
+    /// - Parameter partSize: counted about as in `Value.storedSize`.
+    public init(partSize: Int, take: @escaping (Value) throws -> Void) {
+        self.partSize = partSize
+        self.take = take
+    }
+}

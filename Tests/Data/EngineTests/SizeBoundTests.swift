@@ -1,0 +1,158 @@
+import MartletCommands
+import MartletEssentials
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+@Suite struct SizeBoundTests {
+    private static let cache = SizeBound.Scope.keyspace(Array("c:".utf8))
+    /// With its key, 100 bytes.
+    private static let value = String(repeating: "v", count: 95)
+
+    private let test: SessionCluster
+
+    init() throws {
+        test = try SessionCluster { $0.shards = 2 }
+        test.setKeyspace("c:")
+    }
+
+    private func change(_ change: TopologyChange) {
+        test.cluster.governance.propose(change, at: 1)
+        test.cluster.wait(ms: 1000)
+    }
+
+    private func bound(_ sizeMax: Int, evicts: Bool = true, of scope: SizeBound.Scope = cache) {
+        change(.setBound(SizeBound.Update(scope, sizeMax: sizeMax, evicts: evicts)))
+    }
+
+    private func fill(_ numbers: Range<Int>, prefix: String = "c:") throws {
+        try test.ask(numbers.map { "SET \(prefix)\($0) \(Self.value)" }.joined(separator: "; "))
+    }
+
+    private func count(_ numbers: Range<Int>, prefix: String = "c:", at node: Int = 1) throws -> Int
+    {
+        let text = numbers.map { "GET \(prefix)\($0)" }.joined(separator: "; ")
+        return try test.replies(test.send(text, at: node)).count { $0 != .null }
+    }
+
+    private func size(at node: Int = 1) throws -> Int {
+        test.cluster.wait(ms: 1500)
+        return try #require(test.plane(node).boundStatistics.first).bytes
+    }
+
+    @Test func `a count is exact beside writes, and after a split`() throws {
+        try fill(100..<200)
+        test.cluster.weather.loadMs = 20
+        test.cluster.governance.propose(.setBound(.init(Self.cache, sizeMax: 1 << 20)), at: 1)
+        for number in 100..<150 { try test.ask("DEL c:\(number); SET c:\(number + 50) 12345") }
+        #expect(try size() == 500)
+        change(.split(partitions: 2 * test.cluster.partitioning.count))
+        #expect(try size(at: 2) == 500)
+    }
+
+    @Test func `keys that are read at another node outlast those that are not`() throws {
+        bound(30_000)
+        try fill(100..<400)
+        for first in stride(from: 400, to: 800, by: 10) {
+            #expect(try count(100..<110, at: 2) == 10)
+            test.cluster.wait(ms: 100)
+            try fill(first..<first + 10)
+        }
+        #expect((27_000...30_300).contains(try size()))
+        #expect(try count(110..<400) < 100)
+    }
+
+    @Test func `one hash tag can use the whole bound`() throws {
+        bound(5200)
+        try fill(100..<150, prefix: "c:{a}")
+        #expect(try size() == 5150)
+    }
+
+    @Test func `a database's cache spares other databases and linearizable keys`() throws {
+        test.setKeyspace("l:", mode: .linearizable)
+        try fill(100..<110)
+        try test.ask("SET l:1 v; SELECT 1; SET c:100 v")
+        bound(1, of: .database(.zero))
+        #expect(try size() == 0)
+        #expect(try test.ask("EXISTS l:1 c:100") == .integer(1))
+        #expect(try test.ask("SELECT 1; EXISTS c:100") == .integer(1))
+    }
+
+    @Test func `expired keys give their space back`() throws {
+        try test.ask("SET c:100 \(Self.value) PX 100")
+        bound(10)
+        #expect(try size() == 0)
+    }
+
+    @Test(arguments: [ConsistencyMode.ordered, .available, .linearizable])
+    func `a full quota refuses whole transactions, and takes removals`(mode: ConsistencyMode) throws
+    {
+        test.setKeyspace("c:", mode: mode)
+        try fill(100..<110)
+        try test.ask("RPUSH c:list a b; SET other v; SADD set a; RPUSH list a")
+        bound(900, evicts: false)
+        for text in [
+            "SET c:new v", "RPUSH c:list c", "RENAME other c:new", "SMOVE set c:new a",
+            "LMOVE list c:list LEFT LEFT", "MULTI; DEL other; SET c:new v; EXEC",
+            "[DEL other, SET c:new v]",
+        ] {
+            let line = try test.ask(text).errorLine
+            #expect(line?.code == "OOM" && line?.outcome == .notDone, "\(text)")
+        }
+        #expect(try test.ask("EXISTS other set list") == .integer(3))
+        #expect(try test.ask("LPOP c:list") == .bulk("a"))
+        #expect(try test.ask("DEL c:100 c:101 c:102") == .integer(3))
+        #expect(try size() < 900)
+        #expect(try test.ask("SET c:new v") == .ok)
+    }
+
+    @Test func `removing a keyspace removes its bound and its index`() throws {
+        func indexed() -> Int {
+            let (from, to) = (
+                [UInt8](repeating: 0xFF, count: 11), [UInt8](repeating: 0xFF, count: 12)
+            )
+            return test.cluster[1].disk.scan(.trees, from: from, to: to, .unlimited).records.count
+        }
+        try fill(100..<110)
+        bound(10_000)
+        #expect(indexed() == 10)
+        change(.unsetKeyspace(prefix: Self.cache.prefix))
+        #expect(try test.plane(2).boundStatistics.isEmpty)
+        #expect(indexed() == 0)
+    }
+
+    @Test func `a key that has changed since it was chosen is spared`() throws {
+        bound(10_000)
+        try fill(100..<101)
+        let key = ObjectKey(Array("c:100".utf8))
+        let object = try #require(test.cluster.known(key, by: 1))
+        var context = try test.plane(1).context
+        let writes = [object.lastingFingerprint, 0].map { version in
+            if case .write = Evaluator.evict(key, object, version: version, &context) {
+                true
+            } else {
+                false
+            }
+        }
+        #expect(writes == [true, false])
+    }
+
+    @Test func `another replica's count stands in for a silent home, and then expires`() {
+        var table = UsageTable()
+        let totals = [(0, true, 10), (1, false, 20), (4, false, 30)].map { seconds, isHome, bytes in
+            let nowNs = UInt64(seconds) * 1_000_000_000
+            table.note(
+                [.init(partition: 1, isHome: isHome, bytes: bytes)], partitions: 64, nowNs: nowNs)
+            return table.total(nowNs: nowNs).bytes
+        }
+        #expect(totals == [10, 10, 30])
+        #expect(table.total(nowNs: 20_000_000_000) == (0, 0))
+    }
+}
