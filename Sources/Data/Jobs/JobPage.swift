@@ -4,7 +4,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletObjects
 public import MartletPlacement
-internal import MartletRecords
+public import MartletRecords
 
 /// The live keys that one replica has in a range of positions, as far as their names match a job.
 public struct JobPage: Sendable {

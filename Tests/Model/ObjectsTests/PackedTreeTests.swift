@@ -15,6 +15,28 @@ struct PackedTreeTests {
     }
 
     @Test(arguments: [3, 900])
+    func `a batch stores and removes items by name, and reports what has changed`(size: Int) {
+        var random = SeededRandom(seed: 2)
+        var (tree, keys) = (PackedTree(), Set<UInt64>())
+        for round in 0..<200 {
+            let draws = (0..<(random.oneIn(3) ? 3000 : 2)).map { _ in
+                UInt64.random(in: 0..<3000, using: &random)
+            }
+            let named = Set(draws).sorted()
+            let removes = named.map { _ in random.oneIn(200) == (round / 20 % 2 == 0) }
+            var reported = keys
+            for (key, isRemoved) in zip(named, removes) {
+                if isRemoved { keys.remove(key) } else { keys.insert(key) }
+            }
+            tree.apply(
+                items(named, size: size), isRemoval: { removes[$0] },
+                changed: { reported.formSymmetricDifference([($0 ?? $1)?.key ?? .max]) })
+            #expect(tree.map(tree.indices, \.key) == keys.sorted() && reported == keys)
+            #expect(tree.hash == PackedTree(items(keys.sorted(), size: size)).hash)
+        }
+    }
+
+    @Test(arguments: [3, 900])
     func `ranks, hashes and differences follow any replacement`(size: Int) {
         var random = SeededRandom(seed: 1)
         var keys = (1...3000).map { UInt64($0) << 40 }

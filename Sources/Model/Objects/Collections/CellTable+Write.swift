@@ -53,7 +53,8 @@ extension CellTable {
         var (changes, next) = (PackedItems(), 0)
         while next < probes.count {
             var cell = probes[next].cell
-            if let item = cells.find(key: cell.key, name: cell.name[...]).item {
+            // Nothing of a stream's cell outlasts a write.
+            if type != .stream, let item = cells.find(key: cell.key, name: cell.name[...]).item {
                 cell = Cell(item, type: type)
             }
             repeat {

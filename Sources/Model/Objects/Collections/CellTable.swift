@@ -70,7 +70,7 @@ struct CellTable: Sendable, Equatable {
     }
 
     /// Whether so many of its cells may be copied into a new table in memory.
-    func mayRebuild(keeping kept: Int) -> Bool {
+    private func mayRebuild(keeping kept: Int) -> Bool {
         guard let limits = cells.pages?.file.cache.limits, count > 0 else { return true }
         return kept * (totals.encodedSize / count) <= 4 * limits.residentSizeMax
     }
@@ -110,31 +110,20 @@ struct CellTable: Sendable, Equatable {
     ///
     /// - Parameter changes: sorted, without repetition.
     mutating func apply(changes: PackedItems) {
+        invariant(outline == nil, "an outline was changed")
         guard !cells.isCorrupt else { return }
-        guard changes.count <= 8 + count / 8 || !mayRebuild(keeping: count - changes.count) else {
-            return rebuild(with: changes)
-        }
-        for place in changes.indices {
-            let change = changes[place]
-            let (rank, old) = cells.find(key: change.key, name: change.name)
-            guard old?.hash != change.hash, old != nil || !change.payloadRange.isEmpty else {
-                continue
-            }
-            var new = changes.count == 1 && !change.payloadRange.isEmpty ? changes : PackedItems()
-            if new.isEmpty, !change.payloadRange.isEmpty { new.append(change) }
-            replace(rank..<rank + (old == nil ? 0 : 1), with: new)
-        }
+        var update = DerivedUpdate(type: type, totals: totals)
+        cells.apply(
+            changes, isRemoval: { !changes.hasPayload(at: $0) },
+            changed: { update.note(old: $0, new: $1) })
+        apply(update)
     }
 
     /// Replaces the cells at `ranks`. The caller keeps the order.
     mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
         invariant(outline == nil, "an outline was changed")
         guard !cells.isCorrupt else { return }
-        let hasIndex = type == .sortedSet || type == .hash
-        guard
-            ranks.count + (hasIndex ? new.count : 0) <= 8 + count / (hasIndex ? 8 : 2)
-                || !mayRebuild(keeping: count - ranks.count)
-        else {
+        guard ranks.count <= 8 + count / 2 || !mayRebuild(keeping: count - ranks.count) else {
             var builder = CellTableBuilder(type)
             cells.forEach(in: 0..<ranks.lowerBound) { builder.append($0) }
             for place in new.indices { builder.append(new[place]) }
@@ -142,44 +131,40 @@ struct CellTable: Sendable, Equatable {
             self = builder.finish(typeEntries: typeEntries, pages: cells.pages)
             return
         }
-        let old = cells
-        old.forEach(in: ranks) { item in
-            let facts = CellFacts(item, type: type)
-            totals.remove(facts.totals)
-            guard let key = facts.indexKey else { return }
-            let (rank, found) = index.find(key: key, name: item.name)
-            guard found != nil else {
-                return invariant(old.isCorrupt, "a cell is missing from the index")
-            }
-            index.replace(rank..<rank + 1, with: PackedItems())
-        }
+        var update = DerivedUpdate(type: type, totals: totals)
+        cells.forEach(in: ranks) { update.note(old: $0, new: nil) }
+        for place in new.indices { update.note(old: nil, new: new[place]) }
         cells.replace(ranks, with: new)
-        for place in new.indices {
-            let (item, facts) = (new[place], CellFacts(new[place], type: type))
-            totals.add(facts.totals)
-            guard let key = facts.indexKey else { continue }
-            var entry = PackedItems()
-            facts.appendIndex(of: item, to: &entry)
-            let rank = index.find(key: key, name: item.name).rank
-            index.replace(rank..<rank, with: entry)
+        apply(update)
+    }
+
+    /// What changes of cells mean for the totals and the index.
+    private struct DerivedUpdate {
+        let type: CollectionType
+        var totals: CellTotals
+        var removed = PackedItems()
+        var added = PackedItems()
+
+        mutating func note(old: PackedItem?, new: PackedItem?) {
+            if let old {
+                let facts = CellFacts(old, type: type)
+                totals.remove(facts.totals)
+                facts.appendIndex(of: old, to: &removed)
+            }
+            if let new {
+                let facts = CellFacts(new, type: type)
+                totals.add(facts.totals)
+                facts.appendIndex(of: new, to: &added)
+            }
         }
     }
 
-    /// Applies many changes in one pass.
-    private mutating func rebuild(with changes: PackedItems) {
-        invariant(outline == nil, "an outline was changed")
-        var (builder, next) = (CellTableBuilder(type), 0)
-        func takeChange() {
-            if !changes[next].payloadRange.isEmpty { builder.append(changes[next]) }
-            next += 1
-        }
-        cells.forEach(in: cells.indices) { item in
-            while next < changes.count, changes[next].precedes(item) { takeChange() }
-            if next < changes.count, !item.precedes(changes[next]) { return takeChange() }
-            builder.append(item)
-        }
-        while next < changes.count { takeChange() }
-        self = builder.finish(typeEntries: typeEntries, pages: cells.pages)
+    private mutating func apply(_ update: DerivedUpdate) {
+        totals = update.totals
+        let expected = index.count - update.removed.count + update.added.count
+        index.apply(update.removed.sorted(), isRemoval: { _ in true })
+        index.apply(update.added.sorted(), isRemoval: { _ in false })
+        invariant(index.count == expected || cells.isCorrupt, "the index does not match the cells")
     }
 
     mutating func setTypeEntries(_ events: [WriteEvent]) {

@@ -53,6 +53,8 @@ struct PackedItems: Sendable {
     func name(at index: Int) -> ArraySlice<UInt8> {
         bytes[start(of: index)..<Int(slots[index].nameEnd)]
     }
+    func hasPayload(at index: Int) -> Bool { slots[index].nameEnd < slots[index].end }
+
     func size(of range: Range<Int>) -> Int {
         start(of: range.upperBound) - start(of: range.lowerBound)
     }
@@ -108,10 +110,11 @@ struct PackedItems: Sendable {
         let source = other.start(of: range.lowerBound)..<other.start(of: range.upperBound)
         let shift = UInt32(truncatingIfNeeded: bytes.count - source.lowerBound)
         bytes += other.bytes[source]
-        for index in range {
-            var slot = other.slots[index]
-            (slot.nameEnd, slot.end) = (slot.nameEnd &+ shift, slot.end &+ shift)
-            slots.append(slot)
+        let first = slots.count
+        slots += other.slots[range]
+        for index in first..<slots.count where shift != 0 {
+            slots[index].nameEnd &+= shift
+            slots[index].end &+= shift
         }
     }
 
@@ -139,6 +142,7 @@ struct PackedItems: Sendable {
     }
 
     func sorted() -> PackedItems {
+        guard count > 1 else { return self }
         var order = indices.map { (key: slots[$0].key, index: $0) }
         order.sort { left, right in
             guard left.key == right.key else { return left.key < right.key }

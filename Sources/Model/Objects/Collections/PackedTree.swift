@@ -63,7 +63,7 @@ struct PackedTree: Sendable {
         }
     }
 
-    private(set) var root: Branch?
+    var root: Branch?
     let pages: PageVersion?
 
     init(root: Branch? = nil, pages: PageVersion? = nil) {
@@ -77,7 +77,7 @@ struct PackedTree: Sendable {
         setRoot(over: leaves(of: items))
     }
 
-    private var limits: PageLimits { pages?.file.cache.limits ?? PageLimits() }
+    var limits: PageLimits { pages?.file.cache.limits ?? PageLimits() }
     var last: PackedItem? { isEmpty ? nil : self[count - 1] }
 
     var count: Int { root?.count ?? 0 }
@@ -108,10 +108,7 @@ struct PackedTree: Sendable {
         var (node, rank) = (node(of: root), 0)
         while !node.branches.isEmpty {
             let branches = node.branches
-            let next = (1..<branches.count).partitionPoint { index in
-                guard branches[index].firstKey == key else { return branches[index].firstKey < key }
-                return !name.lexicographicallyPrecedes(firstName(in: branches[index]))
-            }
+            let next = (1..<branches.count).partitionPoint { begins(branches[$0], by: key, name) }
             for index in 0..<next - 1 { rank += branches[index].count }
             node = self.node(of: branches[next - 1])
         }
@@ -120,6 +117,15 @@ struct PackedTree: Sendable {
             index < node.items.count && node.items.key(at: index) == key
             && node.items.name(at: index) == name
         return (rank + index, isFound ? node.items[index] : nil)
+    }
+
+    /// Whether the subtree's first item sorts no later than this key and name.
+    @inline(__always)
+    func begins(
+        _ branch: borrowing Branch, by key: UInt64, _ name: @autoclosure () -> ArraySlice<UInt8>
+    ) -> Bool {
+        guard branch.firstKey == key else { return branch.firstKey < key }
+        return !name().lexicographicallyPrecedes(firstName(in: branch))
     }
 
     /// The number of items with a lower key.
@@ -195,120 +201,10 @@ struct PackedTree: Sendable {
         }
         return true
     }
-
-    // MARK: Writing
-
-    /// Replaces the items at `ranks`. The caller keeps the order.
-    mutating func replace(_ ranks: Range<Int>, with new: PackedItems) {
-        invariant(ranks.clamped(to: indices) == ranks, "ranks out of range")
-        setRoot(over: root.map { splice($0, ranks, new) } ?? leaves(of: new))
-    }
-
-    private mutating func setRoot(over branches: InlineFirst<Branch>) {
-        var branches = branches
-        while branches.count > 1 { branches = parents(of: Array(branches)) }
-        root = branches.first
-        while let only = root, only.height > 0, node(of: only).branches.count == 1 {
-            root = node(of: only).branches[0]
-        }
-    }
-
-    /// Returns the subtrees that take the place of `branch`, at the same height.
-    private func splice(_ branch: Branch, _ ranks: Range<Int>, _ new: PackedItems)
-        -> InlineFirst<Branch>
-    {
-        guard branch.height > 0 else {
-            let old = node(of: branch).items
-            var items = PackedItems(
-                count: old.count - ranks.count + new.count,
-                size: old.size - old.size(of: ranks) + new.size)
-            items.append(0..<ranks.lowerBound, of: old)
-            items.append(new.indices, of: new)
-            items.append(ranks.upperBound..<old.count, of: old)
-            return leaves(of: items)
-        }
-        let old = node(of: branch).branches
-        var (first, offset) = (0, 0)
-        while first < old.count - 1, ranks.lowerBound >= offset + old[first].count {
-            offset += old[first].count
-            first += 1
-        }
-        var (last, end) = (first, offset + old[first].count)
-        var parts = splice(old[first], ranks.clamped(to: offset..<end).shifted(by: -offset), new)
-        while ranks.upperBound > end {
-            last += 1
-            let removed = ranks.upperBound - end
-            if removed < old[last].count { parts += splice(old[last], 0..<removed, PackedItems()) }
-            end += old[last].count
-        }
-        var branches: [Branch] = []
-        branches.reserveCapacity(old.count + parts.count - 1)
-        branches += old[..<first]
-        parts.forEach { branches.append($0) }
-        branches += old[(last + 1)...]
-        if ranks.count > new.count, branches.count > 1 {
-            let left = min(first, branches.count - 2)
-            if let both = union(branches[left], branches[left + 1]) {
-                branches.replaceSubrange(left...left + 1, with: CollectionOfOne(both))
-            }
-        }
-        return parents(of: branches)
-    }
-
-    /// One node for two neighbors that together fill at most half of one.
-    private func union(_ left: Branch, _ right: Branch) -> Branch? {
-        // Reading a page only to find it too full would add a read to every removal.
-        guard left.height == 0 else {
-            guard
-                [left, right].contains(where: {
-                    $0.node?.branches.count ?? .max <= limits.branchesMax / 4
-                })
-            else { return nil }
-            let count = node(of: left).branches.count + node(of: right).branches.count
-            return count <= limits.branchesMax / 2
-                ? Branch(node(of: left).branches + node(of: right).branches) : nil
-        }
-        guard left.count + right.count <= limits.leafCountMax / 2,
-            node(of: left).items.size + node(of: right).items.size <= limits.leafSizeMax / 2
-        else { return nil }
-        var items = node(of: left).items
-        items.append(0..<right.count, of: node(of: right).items)
-        return Branch(leaf: items)
-    }
-
-    private func leaves(of items: PackedItems) -> InlineFirst<Branch> {
-        var leaves = InlineFirst<Branch>()
-        let limits = limits
-        func split(_ range: Range<Int>) {
-            let size = items.size(of: range)
-            guard
-                range.count == 1 || range.count <= limits.leafCountMax && size <= limits.leafSizeMax
-            else {
-                split(range.prefix(range.count / 2))
-                return split(range.dropFirst(range.count / 2))
-            }
-            guard range.count < items.count else { return leaves.append(Branch(leaf: items)) }
-            var part = PackedItems(count: range.count, size: size)
-            part.append(range, of: items)
-            leaves.append(Branch(leaf: part))
-        }
-        if !items.isEmpty { split(items.indices) }
-        return leaves
-    }
-
-    private func parents(of branches: [Branch]) -> InlineFirst<Branch> {
-        var parents = InlineFirst<Branch>()
-        let count = (branches.count + limits.branchesMax - 1) / limits.branchesMax
-        for part in 0..<count {
-            let range = branches.count * part / count..<branches.count * (part + 1) / count
-            parents.append(Branch(count == 1 ? branches : Array(branches[range])))
-        }
-        return parents
-    }
 }
 
 extension Range<Int> {
-    fileprivate func shifted(by offset: Int) -> Range<Int> {
+    func shifted(by offset: Int) -> Range<Int> {
         lowerBound + offset..<upperBound + offset
     }
 }

@@ -28,6 +28,7 @@ public final class PageCache: Sendable {
         var unwritten: [UInt64: [Unwritten]] = [:]
         var folds = FIFO<(file: UInt64, batch: UInt64)>()
         var report = Report()
+        var sizeMax: Int
 
         mutating func remove(_ key: Key) {
             guard let place = places.removeValue(forKey: key), let slot = slots[place].take()
@@ -36,13 +37,17 @@ public final class PageCache: Sendable {
             free.append(place)
         }
 
-        mutating func insert(_ node: PackedTree.Node, for key: Key, sizeMax: Int) {
-            guard node.size <= sizeMax, places[key] == nil else { return }
-            while report.size + node.size > sizeMax {
+        mutating func shrink(to size: Int) {
+            while report.size > size {
                 hand = (hand + 1) % slots.count
                 guard let slot = slots[hand] else { continue }
                 if slot.isUsed { slots[hand]?.isUsed = false } else { remove(slot.key) }
             }
+        }
+
+        mutating func insert(_ node: PackedTree.Node, for key: Key) {
+            guard node.size <= sizeMax, places[key] == nil else { return }
+            shrink(to: sizeMax - node.size)
             let place = free.popLast() ?? slots.count
             if place == slots.count { slots.append(nil) }
             (slots[place], places[key]) = (Slot(key: key, node: node), place)
@@ -60,13 +65,19 @@ public final class PageCache: Sendable {
 
     public let limits: PageLimits
     let storage: any PageStorage
-    private let sizeMax: Int
-    private let state = Locked(State())
+    private let state: Locked<State>
 
     public init(_ storage: any PageStorage, sizeMax: Int, limits: PageLimits = PageLimits()) {
         self.storage = storage
-        self.sizeMax = sizeMax
+        state = Locked(State(sizeMax: sizeMax))
         self.limits = limits
+    }
+
+    public func resize(to sizeMax: Int) {
+        state.update { state in
+            state.sizeMax = sizeMax
+            state.shrink(to: sizeMax)
+        }
     }
 
     public func takeReport() -> Report {
@@ -94,14 +105,14 @@ public final class PageCache: Sendable {
     }
 
     func insert(_ node: PackedTree.Node, for key: Key) {
-        state.update { $0.insert(node, for: key, sizeMax: sizeMax) }
+        state.update { $0.insert(node, for: key) }
     }
 
     func replace(_ pages: [UInt64], with new: Unwritten, in file: UInt64) {
         state.update { state in
             for page in pages { state.remove(Key(file: file, page: page)) }
             for (page, node) in zip(new.firstPage..., new.nodes) {
-                state.insert(node, for: Key(file: file, page: page), sizeMax: sizeMax)
+                state.insert(node, for: Key(file: file, page: page))
             }
             state.unwritten[file, default: []].append(new)
             state.folds.append((file, new.batch))

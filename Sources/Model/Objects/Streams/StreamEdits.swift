@@ -104,11 +104,19 @@ public struct StreamEdits: Sendable, Equatable {
 
     /// Returns the number of its pending entries, which are removed with it.
     public mutating func removeConsumer(_ name: [UInt8], from group: StreamGroupView) -> Int {
-        let pending = group.pending(of: name)
-        for entry in pending { removePending(entry.id, from: group) }
+        var count = 0
+        let prefix = StreamName.pending(of: group.state.name)
+        group.forEachPendingID(of: name) { id, otherOwners in
+            count += 1
+            for owner in otherOwners {
+                writes.append(
+                    Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+            }
+            writes.append(Write(name: prefix + id.bytes))
+        }
         removeAll(withPrefix: StreamName.owned(in: group.state.name, by: name))
         writes.append(Write(name: StreamName.consumers(of: group.state.name) + name))
-        return pending.count
+        return count
     }
 
     /// Adds a pending entry, or takes it from its current consumer.

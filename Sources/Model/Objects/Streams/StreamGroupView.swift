@@ -60,6 +60,18 @@ public struct StreamGroupView: Sendable {
         return found
     }
 
+    /// Visits the IDs of `pending(of:)`, each with its other `owners`.
+    func forEachPendingID(of consumer: [UInt8], _ body: (StreamID, [[UInt8]]) -> Void) {
+        table.cells.forEach(in: table.ranks(withPrefix: prefix(consumer))) { item in
+            let id = StreamID(bytes: item.name)
+            let owners = owners(of: id)
+            guard (owners.count > 1 ? pendingEntry(id)?.consumer : owners.first) == consumer else {
+                return
+            }
+            body(id, owners.filter { $0 != consumer })
+        }
+    }
+
     /// The consumers whose index has the ID: several after concurrent deliveries.
     func owners(of id: StreamID) -> [[UInt8]] {
         let values = table.item(named: prefix(nil) + id.bytes).map(table.values) ?? []

@@ -1,4 +1,6 @@
+internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 
 /// Crashes one node at a time, which no transaction may show.
 struct SingleCrashes {

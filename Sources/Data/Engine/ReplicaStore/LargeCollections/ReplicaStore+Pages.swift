@@ -81,7 +81,10 @@ extension ReplicaStore {
     /// Returns the keys to repair. Called every tick.
     mutating func tickPages(_ context: inout ShardContext) -> [ObjectKey] {
         guard let report = pages?.takeReport() else { return [] }
-        cache.bytesMax = context.settings.cacheBytesMax - report.size
+        // Pages and objects are each entitled to half, and may use what the other leaves.
+        let total = context.settings.cacheBytesMax
+        pages?.resize(to: max(total / 2, total - cache.bytes))
+        cache.bytesMax = max(total / 2, total - report.size)
         if report.hasWaitedForDisk { coldUntilNs = context.now.monotonicNs + Self.coldNs }
         tickCopies(&context)
         var evicted: [ObjectKey] = []
