@@ -61,7 +61,7 @@ extension Cluster {
                 plane: plane, topology: topology, rules: rules(of: topology),
                 pass: Pass())
         }
-        for shard in shards { shard.cells = self[index].disk.records.cells }
+        for shard in shards { shard.cells = self[index].disk.intactCells }
         self[index].life += 1
         reigns.note(topology, atNs: timeNs)
         recover(index, topology)

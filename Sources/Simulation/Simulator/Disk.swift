@@ -99,6 +99,8 @@ struct Disk {
     private var written = Tables()
     private var durable = Tables()
     private(set) var unsynced: [Batch] = []
+    /// What `loseCell` has taken from paged collections.
+    private var lostPages: [(key: [UInt8], value: [UInt8])] = []
 
     var records: Objects { written.objects }
     /// Hints and their accounts.
@@ -309,11 +311,25 @@ struct Disk {
     mutating func loseCell(of key: ObjectKey, at place: Int = 0) -> Bool {
         let names = written.cells.names(ofHead: RecordKey.head(of: key))
         guard !names.isEmpty else { return false }
-        let loss = WriteBatch.Change.delete(.objects, key: names[place % names.count])
+        let (name, head) = (names[place % names.count], RecordKey.head(of: key))
+        if PagedHead(head, written[.objects][head] ?? []) != nil, let value = written.cells[name] {
+            lostPages.append((name, value))
+        }
+        let loss = WriteBatch.Change.delete(.objects, key: name)
         written.apply(loss)
         durable.apply(loss)
         for batch in unsynced.indices { unsynced[batch].changes.append(loss) }
         return true
+    }
+
+    /// With the pages that a fault has taken. A node rightly writes to a collection until it visits
+    /// such a page, and the ledger must read what it writes.
+    var intactCells: CellRecords {
+        var cells = written.cells
+        for (key, value) in lostPages where cells[key] == nil {
+            _ = cells.apply(.put(.objects, key: key, value: value))
+        }
+        return cells
     }
 
     /// What is in place of a record that lies in a block which cannot be read: it is not found by

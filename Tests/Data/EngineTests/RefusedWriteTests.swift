@@ -136,8 +136,9 @@ import Testing
         #expect(ask("LPOP q", cluster) == .bulk("job0"))
     }
 
-    @Test func `fallback nodes do not count for a collection that fits no hint`() throws {
-        let cluster = try makeCluster(nodes: 5)
+    @Test func `at level 3 fallback nodes do not count for a collection that fits no hint`() throws
+    {
+        let cluster = try makeCluster(nodes: 5, level: .collections)
         let primaries = cluster.replicas(of: queue)
         for node in primaries.suffix(2) { cluster.crash(node, losesPower: false) }
         cluster.wait(ms: 100)

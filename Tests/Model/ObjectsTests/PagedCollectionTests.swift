@@ -121,7 +121,7 @@ struct PagedCollectionTests {
     @Test(arguments: types)
     func `a lost page is never taken for removed elements`(_ type: CollectionType) throws {
         var model = CollectionModel(random: SeededRandom(seed: 9))
-        var plain = Site(1)
+        var plain = type == .sortedSet ? leaderboard(12) : Site(1)
         for _ in 0..<2000 where plain.object.cellCount < 12 {
             var value = plain.value
             plain.write(.edit(model.edit(type, &value, nowMs: plain.nowMs)))

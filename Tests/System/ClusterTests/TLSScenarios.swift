@@ -57,7 +57,7 @@ extension ClusterScenarios.TLSScenarios {
                 "tls-key-file-pass": "word", "tls-client-ca-file": others.path("ca.crt"),
             ])
         let client = try others.client(nodes) { $0.caFile = files.path("ca.crt") }
-        #expect(call(client, "PING").contains("PONG"))
+        #expect(call(client, "SET", "k", "v").contains("OK"))
         #expect(try !files.martletctl(nodes[1], "status").isSuccess)
     }
 

@@ -51,7 +51,10 @@ final class PurgeChecker: Checker {
         {
             return scene.excuse(self, .nearDeadline)
         }
-        if scene.replicas(of: key) == [node], scene.damage.wasPutBack(key, on: node) {
+        // A node that is receiving the partition gets whatever that replica has.
+        if case let replicas = scene.replicas(of: key), replicas.count == 1,
+            scene.damage.wasPutBack(key, on: replicas[0])
+        {
             return scene.excuse(self, .onlyReplicaRestored)
         }
         let name = scene.cluster[node].name
