@@ -69,6 +69,30 @@ import Testing
         #expect(try count(110..<400) < 100)
     }
 
+    @Test func `a large key that is in use outlasts unused keys of other shards`() throws {
+        bound(30_000)
+        try test.ask("SET c:1 \(String(repeating: "v", count: 15_000))")
+        for first in stride(from: 100, to: 800, by: 10) {
+            try fill(first..<first + 10)
+            try #require(try count(1..<2) == 1)
+            test.cluster.wait(ms: 100)
+        }
+        #expect(try size() <= 30_000)
+    }
+
+    @Test func `a value larger than its cache is refused`() throws {
+        bound(50)
+        #expect(try test.ask("SET c:1 \(Self.value)").errorLine?.code == "OOM")
+    }
+
+    @Test func `a full quota takes the write that removes expired fields`() throws {
+        try test.ask("HSET c:h a \(Self.value) b \(Self.value) c 1; HPEXPIRE c:h 10 FIELDS 2 a b")
+        bound(500, evicts: false)
+        #expect(try size() > 500)
+        #expect(try test.ask("HSET c:h c 2") == .integer(0))
+        #expect(try size() < 500)
+    }
+
     @Test func `one hash tag can use the whole bound`() throws {
         bound(5200)
         try fill(100..<150, prefix: "c:{a}")
@@ -101,7 +125,7 @@ import Testing
         for text in [
             "SET c:new v", "RPUSH c:list c", "RENAME other c:new", "SMOVE set c:new a",
             "LMOVE list c:list LEFT LEFT", "MULTI; DEL other; SET c:new v; EXEC",
-            "[DEL other, SET c:new v]",
+            "[DEL other, SET c:new v]", "XGROUP CREATE c:new g $ MKSTREAM",
         ] {
             let line = try test.ask(text).errorLine
             #expect(line?.code == "OOM" && line?.outcome == .notDone, "\(text)")

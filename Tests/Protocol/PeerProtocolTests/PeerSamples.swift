@@ -90,12 +90,13 @@ enum PeerSamples {
             id: 28, key: key, TransactionID(driver: NodeNumber(rawValue: 2), run: 3, serial: 4),
             record: [5], wantsDurability: true),
         .bound(BoundMessage(bound: .max, .uses([1, .max]))),
-        .bound(BoundMessage(bound: 1, .total(basis: 2, bytes: 3))),
+        .bound(BoundMessage(bound: 1, .total(basis: 2, bytes: 3, .init()))),
         .bound(
             BoundMessage(
                 bound: 1,
                 .usage(
-                    basis: 2, shard: 3, evictions: 4, [.init(partition: 5, isHome: true, bytes: 6)])
+                    basis: 2, shard: 3, evictions: 4, .init(),
+                    [.init(partition: 5, isHome: true, bytes: 6)])
             )),
         .wait(WaitMessage(.renew, waiter: .max, key: key, want: .sortedSet, sinceMs: 28)),
         .wait(WaitMessage(.join, waiter: 1, key: key, want: .group([103]), sinceMs: 28)),

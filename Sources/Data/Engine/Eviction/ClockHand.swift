@@ -27,7 +27,10 @@ struct ClockHand: Sendable {
     mutating func scan(_ index: EvictionIndex, token: UInt64, _ context: inout ShardContext) {
         if next == nil || !partitions.contains(partition) {
             let later = partitions.first { $0 > partition }
-            if later == nil, !exchange(&hasFoundInRound, with: false) { recent.rotate() }
+            if later == nil, !exchange(&hasFoundInRound, with: false) {
+                (recent.isExhausted, hasFoundInRound) = (true, true)
+                return skipPartition()
+            }
             (partition, next) = (later ?? partitions[0], nil)
         }
         let range = index.range(context.routing.partitioning.positions(of: partition))

@@ -9,7 +9,7 @@ internal import MartletRecords
 ///
 /// Every shard reports its partitions' bytes to the first shard of every node, and gets the total
 /// from its own node's. Above the bound, each home evicts the share of the excess that it has of
-/// the total. `DataPlane` deletes the victims as it would for a client, so an eviction is
+/// the unused keys. `DataPlane` deletes the victims as it would for a client, so an eviction is
 /// replicated and leaves a tombstone. Confined to its shard.
 struct Eviction: Sendable {
     private struct State: Sendable {
@@ -17,6 +17,7 @@ struct Eviction: Sendable {
         var table = UsageTable()
         /// The partitions whose home this shard was at its last report.
         var reported: [BoundMessage.Part] = []
+        var reportedRecency = BoundMessage.Recency()
         var evictions = 0
     }
 
@@ -138,11 +139,13 @@ struct Eviction: Sendable {
             states[bound].hand.partitions.append(partition)
             states[bound].hand.recent.keyCount += usage.keys
         }
-        let own = parts.filter(\.isHome)
-        let isNews = exchange(&states[bound].reported, with: own) != own || isFull
+        let (own, recency) = (parts.filter(\.isHome), states[bound].hand.recent.summary)
+        let isNews =
+            isFull || (own, recency) != (states[bound].reported, states[bound].reportedRecency)
+        (states[bound].reported, states[bound].reportedRecency) = (own, recency)
         let body = BoundMessage.Body.usage(
             basis: Self.basis(of: context.routing), shard: UInt16(context.settings.shard),
-            evictions: states[bound].evictions, parts)
+            evictions: states[bound].evictions, recency, parts)
         for member in context.routing.members
         where member == node || isNews && context.routing.canReach(member) {
             send(body, of: bound, to: member, shard: 0, &context)
@@ -171,26 +174,32 @@ struct Eviction: Sendable {
             return
         }
         let (basis, nowNs) = (Self.basis(of: context.routing), context.now.monotonicNs)
+        let limit = context.bounds.all[bound].bound
         switch message.body {
         case .uses(let positions):
             for position in positions {
                 states[bound].hand.recent.insert(.init(rawValue: position))
             }
-        case .usage(basis, let shard, let evictions, let parts):
+        case .usage(basis, let shard, let evictions, let recency, let parts):
             let partitions = context.routing.partitioning.count
             states[bound].table.note(parts, partitions: partitions, nowNs: nowNs)
-            states[bound].table.note(evictions: evictions, by: node, shard: shard)
+            states[bound].table.note(
+                evictions: evictions, recency, by: node, shard: shard, nowNs: nowNs)
             guard node == context.routing.node, shard < context.settings.shards else { return }
             let bytes = states[bound].table.total(nowNs: nowNs).bytes
+            let sum = states[bound].table.recency(
+                hasExcess: limit.evicts && bytes > limit.sizeMax, nowNs: nowNs)
             send(
-                .total(basis: basis, bytes: bytes), of: bound, to: node, shard: Int(shard), &context
+                .total(basis: basis, bytes: bytes, sum), of: bound, to: node, shard: Int(shard),
+                &context
             )
-        case .total(basis, let total):
+        case .total(basis, let total, let sum):
             context.bounds.all[bound].total = total
-            let limit = context.bounds.all[bound].bound
+            states[bound].hand.recent.advance(to: sum.generation)
             guard limit.evicts, total > limit.sizeMax else { return states[bound].hand.debt = 0 }
-            let own = states[bound].reported.reduce(0) { $0 + $1.bytes }
-            let share = Double(total - limit.sizeMax) / Double(total) * Double(own)
+            let own = states[bound].hand.recent.summary.unused
+            let share =
+                Double(total - limit.sizeMax) * Double(own) / Double(max(sum.unused, own, 1))
             states[bound].hand.debt = victims.values.reduce(Int(share.rounded(.up))) {
                 $0 - ($1.bound == message.bound ? $1.candidate.size : 0)
             }

@@ -12,12 +12,34 @@ struct UsageTable: Sendable {
 
     private var entries: [(bytes: Int, atNs: UInt64)?] = []
     /// By node and shard. Only summed, so the order does not matter.
-    private var evictionsBySender: [Int: Int] = [:]
+    private var senders: [Int: (evictions: Int, recency: BoundMessage.Recency, atNs: UInt64)] = [:]
 
-    var evictions: Int { evictionsBySender.values.reduce(0, &+) }
+    var evictions: Int { senders.values.reduce(0) { $0 &+ $1.evictions } }
 
-    mutating func note(evictions: Int, by node: NodeNumber, shard: UInt16) {
-        evictionsBySender[Int(node.rawValue) << 16 | Int(shard)] = evictions
+    mutating func note(
+        evictions: Int, _ recency: BoundMessage.Recency, by node: NodeNumber, shard: UInt16,
+        nowNs: UInt64
+    ) {
+        senders[Int(node.rawValue) << 16 | Int(shard)] = (evictions, recency, nowNs)
+    }
+
+    /// The sum over all shards. A generation ends when 40 % of the keys were used in it, which
+    /// leaves at least a fifth as candidates, or when an excess finds none.
+    func recency(hasExcess: Bool, nowNs: UInt64) -> BoundMessage.Recency {
+        let reports = senders.values.filter { nowNs < $0.atNs + Self.overdueNs }.map(\.recency)
+        var sum = BoundMessage.Recency()
+        sum.generation = reports.map(\.generation).max() ?? 0
+        for report in reports {
+            let isCurrent = report.generation == sum.generation
+            sum.keys += report.keys
+            sum.used += isCurrent ? report.used : 0
+            sum.unused += isCurrent ? report.unused : max(0, report.keys - report.used)
+        }
+        if sum.used > sum.keys * 2 / 5 || hasExcess && sum.unused == 0 {
+            sum.generation += 1
+            (sum.used, sum.unused) = (0, reports.reduce(0) { $0 + max(0, $1.keys - $1.used) })
+        }
+        return sum
     }
 
     mutating func note(_ parts: [BoundMessage.Part], partitions: Int, nowNs: UInt64) {

@@ -101,7 +101,7 @@ extension Object {
         return min(fieldsEndMs, collectionDeadlineMs ?? .max)
     }
 
-    func expiredFieldCount(nowMs: UInt64) -> Int {
+    public func expiredFieldCount(nowMs: UInt64) -> Int {
         collections?.table(.hash)?.index.count(upTo: nowMs) ?? 0
     }
 

@@ -98,6 +98,8 @@ public struct HashView: Sendable {
 
     public var count: Int { table.count - table.index.count(upTo: nowMs) }
 
+    public var hasExpiredFields: Bool { count < table.count }
+
     /// The same fields. It visits the expired ones once, which each access by index would otherwise
     /// do.
     public var indexed: HashView { HashView(table: table.live(nowMs: nowMs), nowMs: nowMs) }

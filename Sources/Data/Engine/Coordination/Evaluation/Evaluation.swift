@@ -29,7 +29,7 @@ enum Evaluator {
                 importing: record, handle: handle, as: shown, &store, &context)
             guard case .write = evaluation,
                 !WriteOutlook.hasSpace(for: request, WriteNeeds(.growth), size: 0, &context)
-            else { return bounded(evaluation, request, &context) }
+            else { return bounded(evaluation, request, on: Object(), &context) }
             return .reply(CoordinationError.diskFull)
         }
         return store.withEntry(handle) { entry in
@@ -105,7 +105,9 @@ enum Evaluator {
             guard let mutation = outcome.mutation,
                 !outcome.isRedundant || mayMissWrites(request, &context)
             else {
-                return bounded(.reply(outcome.reply, isFound: input.exists), request, &context)
+                return bounded(
+                    .reply(outcome.reply, isFound: input.exists), request, on: cached.object,
+                    &context)
             }
             if mutation.writesCollection, let refusal = refusalOfCollections(context) {
                 return .reply(refusal)
@@ -120,7 +122,7 @@ enum Evaluator {
         {
             return .reply(CoordinationError.diskFull)
         }
-        return bounded(evaluation, request, &context)
+        return bounded(evaluation, request, on: cached.object, &context)
     }
 
     /// Whether another replica may have a write of the key that the command has not seen.

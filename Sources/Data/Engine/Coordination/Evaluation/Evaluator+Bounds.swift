@@ -21,12 +21,15 @@ extension Evaluator {
     /// Notes the use of the key, and refuses a write that adds data to a full bound.
     @inline(never)
     static func applyBound(
-        to evaluation: Evaluation, of request: Request, _ context: inout ShardContext
+        to evaluation: Evaluation, of request: Request, on object: borrowing Object,
+        _ context: inout ShardContext
     ) -> Evaluation {
         if case .reply(_, isFound: false) = evaluation { return evaluation }
         guard let bound = context.bounds.index(of: request.key) else { return evaluation }
-        if context.bounds.all[bound].isFull, case .write(_, let mutation) = evaluation,
-            WriteNeeds(mutation, of: request.operation).space == .growth
+        let isTooLarge = request.operation.payloadSize > context.bounds.all[bound].bound.sizeMax
+        if context.bounds.all[bound].isFull || isTooLarge,
+            case .write(_, let mutation) = evaluation,
+            adds(mutation, of: request.operation, to: object, nowMs: context.now.wallMs)
         {
             return .reply(TransactionStep.boundExceeded)
         }
@@ -36,11 +39,27 @@ extension Evaluator {
         return evaluation
     }
 
+    private static func adds(
+        _ mutation: ObjectMutation, of operation: Operation, to object: borrowing Object,
+        nowMs: UInt64
+    ) -> Bool {
+        switch WriteNeeds(mutation, of: operation).space {
+        // A write to a hash removes its expired fields, and nothing else does.
+        case .growth:
+            object.expiredFieldCount(nowMs: nowMs) * object.meanCellSize
+                < max(1, operation.payloadSize)
+        // `XGROUP CREATE` with `MKSTREAM`.
+        case .bookkeeping: !object.isLive(nowMs: nowMs) && !operation.mayUseReserve
+        case .deletion, .removal, .expiry: false
+        }
+    }
+
     @inline(__always)
     static func bounded(
-        _ evaluation: consuming Evaluation, _ request: Request, _ context: inout ShardContext
+        _ evaluation: consuming Evaluation, _ request: Request, on object: borrowing Object,
+        _ context: inout ShardContext
     ) -> Evaluation {
         if context.bounds.isEmpty { return evaluation }
-        return applyBound(to: evaluation, of: request, &context)
+        return applyBound(to: evaluation, of: request, on: object, &context)
     }
 }
