@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRESP
 
 /// The operations that the engine evaluates itself, because they need more than a key's value.
@@ -30,6 +31,15 @@ extension Operation {
             engine: .evict(version: version), .readModifyWrite, workload: .constant,
             traits: .noAccess)
         return .command(ParsedCommand("martlet.evict", [[], []], keyIndex: 1, body))
+    }
+
+    /// Removes the expired fields of a hash, as any write to it does.
+    public static var sweep: Operation {
+        let body = KeyOperation(.readModifyWrite, traits: .noAccess) {
+            input throws(CommandFailure) in
+            Outcome(.ok, try input.hash()?.hasExpiredFields == true ? .edit(.hash([])) : nil)
+        }
+        return .command(ParsedCommand("martlet.sweep", [[], []], keyIndex: 1, body))
     }
 }
 

@@ -160,6 +160,14 @@ public struct EvaluationInput: Sendable {
                 + "collection in parts")
     }
 
+    /// Identifies the state of a large collection; nil below feature level 4.
+    var version: [UInt8]? {
+        guard let object = typed?.object, object.isPaged, size > 1 << 20 else { return nil }
+        var bytes: [UInt8] = []
+        bytes.appendLittleEndian(object.lastingFingerprint)
+        return bytes
+    }
+
     func makeReplyBudget() -> ReplyBudget { ReplyBudget(sizeMax: replySizeMax) }
 
     /// Rejects a write that would take a collection beyond its bounds. Removals always pass.

@@ -55,7 +55,11 @@ import Testing
         #expect(ask("RPUSH big last", at: 1) == .integer(91))
         cluster.wait(ms: 100)
         stop(0, 1)
-        start(2)
+        // The delivery of hints is slower than the first command.
+        cluster.weather.loadMs = 100
+        cluster.start(primaries[2])
+        let lengths = (0..<20).map { _ in ask("LLEN big", at: 2) }
+        #expect(lengths.allSatisfy { $0 == .integer(91) || $0?.isError == true }, "\(lengths)")
         #expect(ask("LPOP big", at: 2) == .bulk(Array("job10".utf8)))
         #expect(ask("RPOP big", at: 2) == .bulk(Array("last".utf8)))
     }
@@ -92,6 +96,16 @@ import Testing
         cluster.wait(ms: 10_000)
         #expect(held(2)?.cellCount == 300)
         #expect(ask("LPOS big job299", at: 2) == .integer(299))
+    }
+
+    @Test func `a read that meets many expired fields has them removed`() {
+        let fields = (0..<50).map { "f\($0)" }
+        ask("HSET big live 1 " + fields.map { $0 + " v" }.joined(separator: " "), at: 0)
+        ask("HPEXPIRE big 100 FIELDS 50 " + fields.joined(separator: " "), at: 0)
+        cluster.wait(ms: 1000)
+        #expect(ask("HLEN big", at: 1) == .integer(1))
+        cluster.wait(ms: 200)
+        #expect((0..<3).map { held($0)?.cellCount } == [1, 1, 1])
     }
 
     @Test func `a deleted collection leaves no page`() {

@@ -5,7 +5,9 @@ nodes. Every element must be as written, and no node may exceed the memory of do
 """
 
 import argparse
+import array
 import contextlib
+import ctypes
 import hashlib
 import os
 import random
@@ -16,15 +18,15 @@ import sys
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 from typing import Any
 
 from benchmark import membership, proc, servers
 from benchmark.connection import Command, Connection, NotMeasured
-from benchmark.datatypes_kinds import SORTED_SET, member
+from benchmark.datatypes_kinds import member
 from benchmark.datatypes_scenarios import BUDGET_MEBIBYTES, SETTINGS, chunks
 
 # The older parts of tools/bench have no type annotations.
@@ -70,11 +72,25 @@ class Client:
                 return None
 
 
+def storage_order(count: int) -> Sequence[int]:
+    """Member numbers in the order of their cells, so that a batch rewrites few pages."""
+    xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_64bits
+    xxh3.argtypes, xxh3.restype = [ctypes.c_char_p, ctypes.c_size_t], ctypes.c_uint64
+    size = len(member(0))
+    numbers = sorted(range(count), key=lambda number: int(xxh3(member(number).encode(), size)))
+    return array.array("I", numbers)
+
+
 class Soak:
-    def __init__(self, programs: Untyped, scale: float) -> None:
+    def __init__(self, programs: Untyped, scale: float, is_scattered: bool) -> None:
         self.programs = programs
         self.scale = scale
         self.members, self.elements = int(MEMBERS * scale), int(ELEMENTS * scale)
+        # In another process, since a child's peak memory starts from its parent's.
+        with ProcessPoolExecutor(1) as pool:
+            self.numbers: Sequence[int] = (
+                range(self.members) if is_scattered
+                else pool.submit(storage_order, self.members).result())
         # The indexes that the load has overwritten. Each has one new value, so retries are safe.
         self.rescored: set[int] = set()
         self.rewritten: set[int] = set()
@@ -101,6 +117,9 @@ class Soak:
             if chunk.stop == size or time.monotonic() > self.printed + PROGRESS_SECONDS:
                 self.report(f"{what}: {chunk.stop:,} of {size:,}")
 
+    def member(self, rank: int) -> str:
+        return member(self.numbers[rank])
+
     def score(self, index: int) -> str:
         """A new score keeps the member's rank."""
         return f"{index}.5" if index in self.rescored else str(index)
@@ -116,14 +135,15 @@ class Soak:
             return bool(client.call(["DCALL", "R", "ALL", "DO", "LLEN", "list"]) == length)
 
         for chunk in self.steps("members written", self.members, 1000):
-            client.call(SORTED_SET.add("board", chunk))
+            words = (word for rank in chunk for word in (self.score(rank), self.member(rank)))
+            client.call(["ZADD", "board", *words])
         for chunk in self.steps("elements written", self.elements, 500):
             client.call(
                 ["RPUSH", "list", *map(self.element, chunk)], partial(has_length, chunk.stop))
 
     def check_members(self, client: Client, ranks: range) -> None:
         found = client.call(["ZRANGE", "board", ranks[0], ranks[-1], "WITHSCORES"])
-        if found != [word for index in ranks for word in (member(index), self.score(index))]:
+        if found != [word for index in ranks for word in (self.member(index), self.score(index))]:
             raise SoakError(f"the sorted set differs in {ranks}")
 
     def check_elements(self, client: Client, indexes: range) -> None:
@@ -153,7 +173,7 @@ class Soak:
                 if writes:
                     self.rescored.add(rank)
                     self.rewritten.add(index)
-                    client.call(["ZADD", "board", self.score(rank), member(rank)])
+                    client.call(["ZADD", "board", self.score(rank), self.member(rank)])
                     client.call(["LSET", "list", index, self.element(index)])
                 if reads:
                     self.check_members(client, range(rank, rank + 1))
@@ -236,6 +256,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/soak large", description=__doc__)
     parser.add_argument("--binaries", type=Path, required=True)
     parser.add_argument("--scale", type=float, default=1)
+    parser.add_argument("--scattered", action="store_true")
     parser.add_argument("--format", choices=("martlet", "rdb"), default="martlet")
     parser.add_argument("--dir", type=Path, default=Path("/var/tmp"))
     options = parser.parse_args()
@@ -246,7 +267,7 @@ def main() -> int:
     print(f"data and logs, kept unless the run passes: {directory}", flush=True)
     programs = serving.Programs(options.binaries.resolve(), directory)
     try:
-        Soak(programs, options.scale).run(options.format)
+        Soak(programs, options.scale, options.scattered).run(options.format)
     except (SoakError, NotMeasured, servers.StartError, OSError) as error:
         print(f"tools/soak large: {error}", file=sys.stderr)
         return 1

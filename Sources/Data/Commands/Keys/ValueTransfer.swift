@@ -46,6 +46,7 @@ enum ValueTransfer {
         let isCollection: Bool
         /// -1 for none.
         private let expiryMs: Int64
+        private var version: [UInt8]?
 
         /// Nil if the key does not exist.
         init?(_ reply: Reply) {
@@ -56,6 +57,7 @@ enum ValueTransfer {
             self.bytes = bytes
             self.expiryMs = expiryMs
             isCollection = parts.count > 2
+            if case .bulk(let version) = parts.last { self.version = version }
         }
 
         func value() throws(CommandFailure) -> Value {
@@ -79,11 +81,12 @@ enum ValueTransfer {
         var deleteIfUnchanged: Operation {
             Operation(
                 isCollection ? "martlet.drop" : "martlet.del",
-                arguments: [bytes, [UInt8](decimal: expiryMs)])
+                arguments: [version ?? bytes, [UInt8](decimal: expiryMs)])
         }
     }
 
-    /// Replies with the value, its expiry time (-1 for none) and, for a collection only, a 1.
+    /// Replies with the value, its expiry time (-1 for none) and, for a collection only, a 1 or
+    /// its version.
     private static func read(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read) { input throws(CommandFailure) in
             try input.checkCopy()
@@ -93,7 +96,10 @@ enum ValueTransfer {
                 return Outcome(.array([.bulk(bytes), expiry]))
             }
             return Outcome(
-                .array([.bulk(DumpPayload.encode(contents.value)), expiry, .integer(1)]))
+                .array([
+                    .bulk(DumpPayload.encode(contents.value)), expiry,
+                    input.version.map(Reply.bulk) ?? .integer(1),
+                ]))
         }
     }
 
@@ -119,6 +125,11 @@ enum ValueTransfer {
         let (payload, expiryMs) = (arguments.argument(2), try expiryMs(arguments))
         return KeyOperation(.readModifyWrite, workload: .readsValue) {
             input throws(CommandFailure) in
+            // No payload is as short as a version.
+            if payload.count == MemoryLayout<UInt64>.size {
+                return input.version == payload
+                    ? Outcome(.integer(1), .delete) : Outcome(.integer(0))
+            }
             try input.checkCopy()
             let expected = try Value(payload: payload, sizeMax: Object.payloadSizeMax)
             guard input.contents?.value == expected.live(nowMs: input.nowMs),

@@ -48,6 +48,9 @@ public final class TransactionStep: Sendable, Equatable {
         "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
     public static let boundExceeded = Reply.error(
         "OOM", .notDone, "command not allowed while the keyspace or database exceeds 'size-max'")
+    /// The reply to a `commit` whose record is older than the purge watermark. It was either stored
+    /// and deleted since, or never stored.
+    public static let outdated = Reply.integer(-1)
     /// The most bytes of records that a decision holds.
     public static let recordsSizeMax = 16 << 20
 

@@ -24,7 +24,7 @@ extension Coordination {
             context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
         case .transaction(let slot, let number):
             transactions.noteReply(slot, number, reply, after: hold)
-        case .eviction(let number): evictionReplies.append((number, reply))
+        case .eviction(let number): if number > 0 { evictionReplies.append((number, reply)) }
         case .probe(let subject):
             failedWrites.endProbe(
                 of: subject, hasFailed: reply.isError, nowNs: context.now.monotonicNs)

@@ -15,7 +15,7 @@ public struct Request: Sendable {
         case transaction(slot: UInt16, number: UInt32)
         /// The shard itself: see `FailedWrites`.
         case probe(subject: UInt64)
-        /// The shard itself, to keep a size bound.
+        /// The shard itself, to keep a size bound; or with 0, to remove expired fields.
         case eviction(UInt64)
 
         var source: RequestSource {
@@ -73,6 +73,22 @@ public struct Request: Sendable {
     }
 
     @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
+
+    /// Rejecting it would waste the transaction's work, and keep its keys locked.
+    var endsTransaction: Bool {
+        operation.isDecision || operation.transactionStep != nil && claim == nil
+    }
+
+    /// Every replica unpacks a large `RESTORE` in one step, which gets a second for each MiB.
+    @inline(__always)
+    mutating func allowForPayload() {
+        guard operation.payloadSize >= 1 << 20, mayBeForwarded,
+            operation.name.utf8.starts(with: "restore".utf8)
+        else { return }
+        consistency.timeoutMs = max(
+            consistency.timeoutMs,
+            UInt32(min(1000 + operation.payloadSize >> 10, ConsistencyOverride.timeoutMsMax)))
+    }
 
     /// Replaces an operation that was parsed from its forwarded form by the original.
     mutating func unwrap(_ now: Now) {

@@ -64,14 +64,28 @@ extension DataPlane {
                 coordination.evictionReplies.append((number, .integer(1)))
                 continue
             }
-            var quorums = context.routing.keyspaces.quorums(of: victim.key.bytes) ?? Quorums()
-            (quorums.r, quorums.w) = (quorums.r ?? .quorum, quorums.w ?? .quorum)
-            let consistency = Consistency(r: 1, w: 1, timeoutMs: context.settings.requestTimeoutMs)
-                .replaced(by: quorums).among(replicas.primaries)
-            let request = Request(
-                origin: .eviction(number), key: victim.key,
-                operation: .evict(version: victim.version), consistency: consistency)
-            coordination.submit(request, &store, &context)
+            submit(.evict(version: victim.version), on: victim.key, as: .eviction(number), replicas)
         }
+    }
+
+    /// A linearizable key's leader removes expired fields by itself.
+    mutating func sweep(_ key: ObjectKey) {
+        let replicas = context.routing.replicas(of: key)
+        guard replicas.isServedHere, !context.routing.access(to: key).isLogged,
+            !coordination.isLeaving
+        else { return }
+        submit(.sweep, on: key, as: .eviction(0), replicas)
+    }
+
+    private mutating func submit(
+        _ operation: Operation, on key: ObjectKey, as origin: Request.Origin, _ replicas: ReplicaSet
+    ) {
+        var quorums = context.routing.keyspaces.quorums(of: key.bytes) ?? Quorums()
+        (quorums.r, quorums.w) = (quorums.r ?? .quorum, quorums.w ?? .quorum)
+        let consistency = Consistency(r: 1, w: 1, timeoutMs: context.settings.requestTimeoutMs)
+            .replaced(by: quorums).among(replicas.primaries)
+        coordination.submit(
+            Request(origin: origin, key: key, operation: operation, consistency: consistency),
+            &store, &context)
     }
 }

@@ -163,6 +163,7 @@ public struct DataPlane: Sendable {
         blocking.tick(&store, &context)
         expireDueKeys()
         if context.bounds.isUsed { tickBounds() }
+        if let key = context.hashToSweep.take() { sweep(key) }
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)

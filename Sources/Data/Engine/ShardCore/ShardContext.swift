@@ -32,6 +32,8 @@ struct ShardContext: Sendable {
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
     var bounds = ShardBounds()
+    /// A hash in which a read has met many expired fields. The next tick removes them.
+    var hashToSweep: ObjectKey?
     private var timeouts = PeerTimeouts()
 
     init(_ settings: ShardSettings, _ routing: Routing) {

@@ -166,6 +166,12 @@ extension Driver {
         }
         desk.batches.send(items, for: sender) { [self] replies in
             let failed = noteCommitted(keys, replies)
+            // With a decision, its intents have held back the purge until it was stored.
+            if !hasDecision, replies.contains(TransactionStep.outdated) {
+                let error = Reply.error(
+                    "TRYAGAIN", .unknown, "a write of the transaction came too late")
+                return releaseAll(mayCommit: true) { self.finish { _ in error } }
+            }
             guard let (_, first) = failed.first, let error = first.errorLine else {
                 if hasDecision { desk.janitor.forget(id) }
                 return releaseAll(mayCommit: true) { self.finish(\.result) }

@@ -198,7 +198,9 @@ final class Driver {
     /// A step has failed before anything was committed.
     func fail(_ error: Reply) {
         if error == TransactionStep.tooLarge { return exceed(error) }
-        for member in group.members { member.transaction.failures += Self.weight(of: error) }
+        // Each attempt of a very large transaction holds its loops for seconds.
+        let weight = Self.weight(of: error) + writtenSize >> 22
+        for member in group.members { member.transaction.failures += weight }
         guard group.members.count == 1 else { return dissolve() }
         let line = error.errorLine ?? ErrorLine("ERR", .notDone, "a malformed response")
         if error == TransactionStep.unavailable {

@@ -31,6 +31,12 @@ extension Evaluator {
         guard !entry.object.isCorrupt, shown?.object.isCorrupt != true else {
             return .reply(CoordinationError.unreadable)
         }
+        if request.operation.kind == .read, context.usesPages, entry.spill != nil,
+            entry.object.expiredFieldCount(nowMs: context.now.wallMs)
+                > context.settings.inlineCellsMax
+        {
+            context.hashToSweep = request.key
+        }
         var work =
             request.operation.searchesCollection
             ? min(entry.object.memorySize, context.settings.cacheBytesMax / 4) : 0

@@ -40,11 +40,12 @@ extension Coordination {
     ) {
         if !branches.isEmpty, takeStep(request, &store, &context) { return }
         // A loop that has just stalled is behind only until the gate opens again.
-        if admission.isLoopBehind, gate.isOpen(&context) {
+        if admission.isLoopBehind, gate.isOpen(&context), !request.endsTransaction {
             context.counters.delayRefusals += 1
             context.counters.overloads += 1
             return refuse(request, CoordinationError.loopBehind, .overloaded, &context)
         }
+        if request.operation.kind == .readModifyWrite { request.allowForPayload() }
         submit(request, &store, &context)
     }
 

@@ -153,6 +153,7 @@ extension Coordination {
         }
 
         var record: [UInt8]
+        var reply = Reply.integer(index == nil ? 0 : 1)
         if let index, store.canCommit(branches[at: index].staged, to: handle, &context) {
             record = store.commit(branches[at: index].staged, record: known, to: handle, &context)
             guard !record.isEmpty else {
@@ -162,7 +163,7 @@ extension Coordination {
                 known
                 ?? (Object.isOutline(record: record.span)
                     ? store.copy(of: handle).encodedForPeer() : record)
-        } else if let (delta, sent) = delta(
+        } else if let (delta, sent, isOutdated) = delta(
             of: index.map { branches[at: $0] }, or: known, handle, &store, &context)
         {
             store.snapshotBeforeChange(handle)
@@ -170,6 +171,7 @@ extension Coordination {
                 return respond(to: request.origin, CoordinationError.notMerged, &context)
             }
             record = sent
+            if isOutdated { reply = TransactionStep.outdated }
         } else {
             intents.noteMissingBase(of: id, on: request.key)
             return respond(to: request.origin, TransactionStep.lost, &context)
@@ -184,7 +186,7 @@ extension Coordination {
                 by: request, events: index.map { branches[at: $0].events } ?? [], context.feed)
         }
         send(
-            record, .integer(index == nil ? 0 : 1), for: command, isOverwrite: false, needs,
+            record, reply, for: command, isOverwrite: false, needs,
             size: size, handle, replicas, unreached, &store, &context)
         if index != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
     }
@@ -194,7 +196,7 @@ extension Coordination {
     private func delta(
         of branch: Branch?, or given: [UInt8]?, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
-    ) -> (Delta, record: [UInt8])? {
+    ) -> (Delta, record: [UInt8], isOutdated: Bool)? {
         if let branch, !branch.staged.isCorrupt {
             guard let record = branch.record ?? ReplicaStore.record(of: branch.staged) else {
                 return nil
@@ -206,7 +208,7 @@ extension Coordination {
             {
                 delta.change = .patch([])
             }
-            return (delta, record)
+            return (delta, record, false)
         }
         guard let given,
             case .delta(var delta) = store.receive(given, from: context.routing.node, for: handle)
@@ -214,13 +216,16 @@ extension Coordination {
         // A recovery may come after the key was deleted and purged.
         let before = delta.fingerprint
         store.dropPurged(of: &delta, handle: handle, context)
+        let isOutdated = delta.fingerprint != before
         // Or after a flush. Fallback nodes would store the flushed values in their hints.
         if context.routing.flushStamp > .zero, delta.head.hasEvent(upTo: context.routing.flushStamp)
         {
             delta.head.dropEntries(upTo: context.routing.flushStamp)
-            return (Delta(head: delta.head, headRecord: nil), delta.head.encodedForPeer())
+            return (
+                Delta(head: delta.head, headRecord: nil), delta.head.encodedForPeer(), isOutdated
+            )
         }
-        return (delta, delta.fingerprint == before ? given : delta.head.encodedForPeer())
+        return (delta, isOutdated ? delta.head.encodedForPeer() : given, isOutdated)
     }
 
     // MARK: Ending

@@ -39,6 +39,11 @@ extension Coordination {
             serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
         } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
             guard timeoutMs > 0 else { return context.dropLate(id, link) }
+            if !store.hints.accounts.isEmpty, BackgroundRequestKind(of: id) == nil,
+                store.hints.delaysRead(of: ObjectKey(key), by: node, context)
+            {
+                return context.refuse(id, .locked, link)
+            }
             serve(
                 .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
                 timeoutMs, link: link, &store, &context)

@@ -25,6 +25,7 @@ struct HintStore: Sendable {
     var reports = Outbox<HintStoreEvent>()
     private var cache = HintCache()
     private var loads = HintLoads()
+    private var patches = UndeliveredPatches()
     /// The last batch that removes hints: reads wait until it is written.
     private var dropBatch: UInt64 = 0
     /// In order of arrival.
@@ -53,6 +54,15 @@ struct HintStore: Sendable {
     func object(of key: ObjectKey, _ context: inout ShardContext) -> (Object, batch: UInt64) {
         let known = cache[key] ?? HintCache.KeyHints(batch: context.batches.written)
         return (known.merged(&context), known.batch)
+    }
+
+    /// Whether the node should read the key only after it has received its hints.
+    @inline(never)
+    mutating func delaysRead(
+        of key: ObjectKey, by node: NodeNumber, _ context: borrowing ShardContext
+    ) -> Bool {
+        accounts.account(node, context.routing.partition(of: key)).records > 0
+            && patches.delaysRead(of: key.position, by: node, nowNs: context.now.monotonicNs)
     }
 
     mutating func watchChanges(_ isWatched: Bool) { changes.watch(isWatched) }
@@ -205,6 +215,7 @@ struct HintStore: Sendable {
             let name = HintRecord.key(
                 target, key, events: object.context.eventCount, fingerprint: object.fingerprint)
             write(record, key, patchName: name, target, partition, &context)
+            patches.note(key.position, for: target)
             enforceBounds(&context)
         } else if let merged = merge(object, record, into: key, target, nowMs: context.expiredMs) {
             context.counters.hintsStored += 1
@@ -403,6 +414,7 @@ struct HintStore: Sendable {
         accounts.update(target, partition, partitions: context.routing.partitioning.count) {
             $0 = account
         }
+        if accounts.records(of: target) == 0 { patches.forget(target) }
         let key = HintRecord.accountKey(target, context.routing.partitioning.name(of: partition))
         if account.isBlank {
             context.write(.delete(.hints, key: key))
