@@ -21,7 +21,9 @@ struct Health {
     ) {
         defer { sampledNs = cluster.timeNs }
         let shards = cluster.nodes.flatMap { $0.process?.shards ?? [] }
-        if hasFaults || !cluster.weather.keepsOrder || cluster.hasLockTimeouts {
+        // Without one of two replicas there is no quorum, and commands run key by key.
+        let lacksQuorum = replicasMin < 3 && cluster.nodes.contains { damage.isLost($0.index) }
+        if hasFaults || lacksQuorum || !cluster.weather.keepsOrder || cluster.hasLockTimeouts {
             isolatedUntilNs = min(isolatedUntilNs, sampledNs)
         }
         // A member that has left is killed without a drain.
